@@ -1,4 +1,5 @@
-//! The command line: parse, run a verb, answer with an exit code. Data goes to stdout, talk to stderr.
+//! The command line: parses the arguments, runs a subcommand and returns an exit code. Data goes to stdout and
+//! diagnostics go to stderr.
 
 mod action;
 mod claim;
@@ -33,7 +34,7 @@ use commands::{
 };
 pub use exit::{Exit, Failure};
 
-/// Makes unattended node reboots of a Kubernetes cluster safe: asks named gates, waits, proves the return.
+/// Safe unattended reboots of Kubernetes nodes: checks gates before a reboot and verifies the node afterward
 #[derive(Debug, Parser)]
 #[command(name = "maint", version, max_term_width = 120, after_help = exit::HELP)]
 struct Cli {
@@ -43,19 +44,20 @@ struct Cli {
     verb: Command,
 }
 
-/// What every verb knows.
+/// The options that all subcommands share.
 #[derive(Debug, Args)]
 pub struct Common {
-    /// Context of the kubeconfig
+    /// Name of the kubeconfig context to use
     #[arg(long, global = true, value_name = "NAME", help_heading = "Common options")]
     pub context: Option<String>,
-    /// Path of the kubeconfig
+    /// Path to the kubeconfig file
     #[arg(long, global = true, value_name = "PATH", help_heading = "Common options")]
     pub kubeconfig: Option<PathBuf>,
-    /// maint's own namespace, instead of the configured one
+    /// Namespace that maint runs in (overrides the configuration)
     #[arg(short, long, global = true, value_name = "NAME", help_heading = "Common options")]
     pub namespace: Option<String>,
-    /// Ask for the matrix as this service account of maint's namespace, by short-lived tokens; else as yourself
+    /// Probe the matrix with short-lived tokens of this service account in maint's namespace, instead of your own
+    /// credentials
     #[arg(
         long,
         global = true,
@@ -65,7 +67,7 @@ pub struct Common {
         hide_short_help = true
     )]
     pub probe_account: Option<String>,
-    /// Ask for the matrix with the token in this file
+    /// Probe the matrix with the token in this file
     #[arg(
         long,
         global = true,
@@ -76,10 +78,10 @@ pub struct Common {
         conflicts_with = "probe_account"
     )]
     pub probe_token_file: Option<PathBuf>,
-    /// Configuration file; the built-in defaults if there is none
+    /// Path to the configuration file; without one, the built-in defaults apply
     #[arg(long, global = true, value_name = "PATH", env = "MAINT_CONFIG", help_heading = "Common options")]
     pub config: Option<PathBuf>,
-    /// Format of what is printed to stdout
+    /// Output format
     #[arg(
         id = "output",
         short = 'o',
@@ -91,41 +93,41 @@ pub struct Common {
         help_heading = "Common options"
     )]
     format: Format,
-    /// The same without what only one verb has; set by [`Cli::checked`].
+    /// `format`, reduced to the formats that every subcommand supports. Set by [`Cli::checked`].
     #[arg(skip = Output::Text)]
     pub output: Output,
-    /// When to use colours
+    /// When to use colors
     #[arg(long, global = true, value_enum, default_value_t = Color::Auto, value_name = "WHEN", help_heading = "Common options")]
     pub color: Color,
-    /// OK, WARN, BLOCK and UNK instead of marks
+    /// Print OK, WARN, BLOCK and UNK instead of symbols
     #[arg(long, global = true, help_heading = "Common options")]
     pub ascii: bool,
-    /// Tell more on stderr; twice for debugging
+    /// Log more to stderr (-v for info, -vv for debug)
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Common options")]
     pub verbose: u8,
 }
 
-/// Format of the data as it can be asked for.
+/// The values of `--output`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// For people
+    /// Human-readable text
     Text,
-    /// For programs: one document with apiVersion maint.dev/v1
+    /// One JSON document with apiVersion maint.dev/v1
     Json,
-    /// For a ticket or a chat; post-check only
+    /// Markdown for a ticket or chat (post-check only)
     Markdown,
 }
 
-/// Format of the data that every verb has.
+/// The output formats that every subcommand supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Output {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For programs.
+    /// JSON.
     Json,
 }
 
-/// When to use colours.
+/// When to use colors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Color {
     /// On a terminal, unless NO_COLOR is set or TERM is dumb
@@ -138,70 +140,70 @@ pub enum Color {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Ask all gates: may this node, or any node, be touched now? Changes nothing
+    /// Check whether one node or all nodes can be maintained now (read-only)
     Check(check::Check),
-    /// What would be done with a node, when and in which steps, or which node comes next. Changes nothing
+    /// Show the steps and timing of a node's maintenance, or which node is next (read-only)
     Plan(plan::Plan),
-    /// Look whether what maint depends on is set up right: kured, its lock, what was left behind. Changes nothing
+    /// Check maint's setup, including kured, its lock and leftovers from earlier runs (read-only)
     Doctor(doctor::Doctor),
-    /// Show kured's lock, or take somebody out of it
+    /// Show kured's lock or remove a holder from it
     #[command(subcommand)]
     Lock(lock::Lock),
-    /// Ask every API server for every kubelet by a fresh connection. Changes nothing
+    /// Check that every API server can open a new connection to every kubelet (read-only)
     Matrix(matrix::Matrix),
-    /// After power-on: wait until the cluster is whole, prove it, name what is not. Changes nothing
+    /// Wait for the cluster to become healthy after a power-on, and report what is not (read-only)
     PostCheck(post_check::PostCheck),
-    /// Run the service: stand for the Lease, drive runs while leading
+    /// Run the service, which elects a leader and carries out the runs
     Serve(serve::Serve),
-    /// Ask DNS many times over UDP and TCP and count the losses: what the canary's pod runs. Changes nothing
+    /// Send DNS queries over UDP and TCP and count the losses, as the canary pod does (read-only)
     Canary(canary::Canary),
-    /// Ask for a reboot of a node and watch it to its proof
+    /// Request a node reboot and watch it until the node is verified
     Reboot(reboot::Reboot),
-    /// Make a node free, run a command once, have the node proven
+    /// Cordon or drain a node, run a command once, then verify the node
     Run(run::Run),
-    /// Say that you have acted on the node
+    /// Report that you have finished an external action on a node
     Done(operator::Done),
-    /// Let a held run go on: verify again now
+    /// Resume a Held run and verify the node again
     Resume(operator::Resume),
-    /// Call a run off
+    /// Cancel a run
     Cancel(operator::Cancel),
-    /// The cluster on one screen: halt, leader, nodes, runs
+    /// Show a summary of the halt state, leader, nodes and runs
     Status,
-    /// The whole story of a record
+    /// Show the details and timeline of a run
     Show(show::Show),
-    /// The last records, newest first
+    /// List recent runs, newest first
     History(history::History),
-    /// What came of a window, of the service's post-check, or of its sweep
+    /// Show the report of a window, or of the service's post-check or sweep
     Report(report::Report),
-    /// Whether unattended runs may start now, and when next. Asks no cluster
+    /// Show whether a maintenance window is open, and when the next one opens (needs no cluster)
     Windows(windows::Windows),
-    /// Let everything wait
+    /// Pause all maintenance
     Halt(halt::Halt),
-    /// End the halt
+    /// Resume maintenance after a halt
     Unhalt,
-    /// Keep maint off a node
+    /// Exclude a node from maintenance
     Hold(hold::Hold),
-    /// End a hold
+    /// Remove the hold from a node
     Release(hold::Release),
-    /// Print the CustomResourceDefinitions, for kubectl apply -f -
+    /// Print the CustomResourceDefinitions for `kubectl apply -f -`
     Crds,
-    /// Explain a reason or a gate; without a name, list the gates
+    /// Explain a gate or a reason, or list all gates
     Explain(explain::Explain),
-    /// Look at the configuration
+    /// Validate or show the configuration
     #[command(subcommand)]
     Config(config::Config),
-    /// Play one night of a cluster in memory and tell it. Asks no cluster
+    /// Watch one night of maintenance on a simulated cluster (needs no cluster)
     Demo(demo::Demo),
-    /// Play many nights of a cluster in memory, with all that can go wrong, and look what breaks. Asks no cluster
+    /// Run many simulations with injected faults and report violations (needs no cluster)
     Sim(sim::Sim),
 }
 
-/// Runs the command line of this process.
+/// Parses this process's arguments and runs the subcommand.
 pub async fn run() -> Exit {
     let cli = match Cli::try_parse().and_then(Cli::checked) {
         Ok(cli) => cli,
         Err(error) => {
-            // Help and version are no errors and go to stdout; the rest is a usage error on stderr.
+            // Help and version output go to stdout and succeed. Anything else is a usage error on stderr.
             let exit = if error.use_stderr() { Exit::Usage } else { Exit::Success };
             return if error.print().is_ok() { exit } else { Exit::Error };
         }
@@ -246,13 +248,13 @@ pub async fn run() -> Exit {
 }
 
 impl Cli {
-    /// What clap cannot check by itself.
+    /// Validates what clap cannot.
     ///
     /// # Errors
-    /// If a verb is asked for a format that it has not.
+    /// If the subcommand does not support the output format.
     fn checked(mut self) -> Result<Self, clap::Error> {
         if self.common.format == Format::Markdown && !matches!(self.verb, Command::PostCheck(_)) {
-            let text = "-o markdown is for post-check only; the others have text and json";
+            let text = "-o markdown is supported only by post-check; use text or json";
             return Err(Self::command().error(clap::error::ErrorKind::InvalidValue, text));
         }
         self.common.output = if self.common.format == Format::Json { Output::Json } else { Output::Text };
@@ -261,7 +263,7 @@ impl Cli {
 }
 
 impl Common {
-    /// Which cluster and which configuration, as words for another verb, each with a space before it.
+    /// The cluster and configuration options as arguments for another subcommand, each with a leading space.
     fn arguments(&self) -> String {
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let flags = [
@@ -275,7 +277,7 @@ impl Common {
         arguments.collect()
     }
 
-    /// Which cluster.
+    /// The options for connecting to the cluster.
     fn access(&self) -> AccessOptions {
         let probe = match (&self.probe_account, &self.probe_token_file) {
             (Some(account), _) => ProbeIdentity::Account(account.clone()),
@@ -285,10 +287,10 @@ impl Common {
         AccessOptions { context: self.context.clone(), kubeconfig: self.kubeconfig.clone(), probe }
     }
 
-    /// The settings in force: of the file, or the defaults; with `--namespace` on top.
+    /// The effective settings: the file or the defaults, with `--namespace` applied.
     ///
     /// # Errors
-    /// If the file cannot be read, or with all that is wrong in it.
+    /// If the file cannot be read or is invalid. The message lists all errors.
     fn settings(&self) -> anyhow::Result<Settings> {
         let mut settings = match &self.config {
             None => Settings::default(),

@@ -1,10 +1,10 @@
-//! maint: makes unattended node reboots of a Kubernetes cluster safe.
+//! maint makes unattended Kubernetes node reboots safe.
 
 mod cli;
 
 #[tokio::main]
 async fn main() -> std::process::ExitCode {
-    // One provider for every TLS connection of the process. It fails only if one is there already, which is as good.
+    // Use one provider for all TLS connections. This fails only if one is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     Box::pin(cli::run()).await.into()
 }

@@ -1,4 +1,5 @@
-//! Who makes the node of `maint reboot` go down: as the person said, else kured where it asks us, else a pod.
+//! Chooses the action for `maint reboot`: the one that the user named, otherwise kured if it queries maint, otherwise a
+//! pod.
 
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Action, SourceId, names};
@@ -9,14 +10,15 @@ use super::cluster::{Permission, Session, forbidden};
 use super::request::is_kured_request;
 use super::{Exit, Failure, terminal};
 
-/// What else can be done, behind every refusal.
-const ALTERNATIVES: &str = "--action pod where the leader has [action.pod] enabled = true and an image; --action external where you \
-                      reboot it yourself and say `maint done`; or maint run NODE --scope reboot -- COMMAND";
+/// The alternatives that every refusal lists.
+const ALTERNATIVES: &str = "use --action pod if the leader has [action.pod] enabled = true and an image; use --action external to \
+     reboot the node yourself and then run `maint done`; or use `maint run NODE --scope reboot -- COMMAND`";
 
-/// The action of a reboot. `pending` are the records of the node that it will replace.
+/// Chooses the action for a reboot. `pending` holds the node's Maintenances that the new one will replace.
 ///
 /// # Errors
-/// Usage where nobody can act, or kured cannot be asked by a person; unknown where kured could not be read.
+/// A usage error if no action is available or kured cannot be triggered. Exit code 4 if kured's DaemonSet cannot be
+/// read.
 pub async fn choose_action(
     session: &Session,
     named: Option<Action>,
@@ -24,7 +26,7 @@ pub async fn choose_action(
     pending: &[Maintenance],
 ) -> anyhow::Result<Action> {
     match named {
-        // The leader's own configuration decides whether a pod may; ours need not be the same.
+        // The leader's configuration decides whether pods are enabled, and the local one may differ.
         Some(action @ (Action::Pod | Action::External)) => return Ok(action),
         Some(Action::Kured) | None => {}
     }
@@ -39,10 +41,12 @@ pub async fn choose_action(
     };
     if !is_gated(&facts, &session.settings) {
         if named.is_none() {
-            return fall_back_to_pod(session, "kured does not ask maint before it reboots (maint doctor tells why)");
+            return fall_back_to_pod(session, "kured does not query maint before it reboots (see `maint doctor`)");
         }
-        // Where its flags come from cannot always be read; the leader's gate judges the pods that run.
-        terminal::stderr("kured does not ask maint, as far as can be seen here: gate kured decides (maint doctor)\n")?;
+        // kured's flags cannot always be resolved from the DaemonSet. The leader's gate checks the running pods.
+        terminal::stderr(
+            "warning: kured does not appear to query maint; the kured gate will decide (see `maint doctor`)\n",
+        )?;
     }
     let already_requested = node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS)
         || pending.iter().any(|record| is_kured_request(record, node));
@@ -56,31 +60,32 @@ fn fall_back_to_pod(session: &Session, kured: &str) -> anyhow::Result<Action> {
     if session.settings.action.pod.enabled {
         return Ok(Action::Pod);
     }
-    let why = format!("who makes the node go down? {kured}, and action `pod` is not enabled in this configuration");
+    let why = format!("no action can reboot the node: {kured}, and action `pod` is not enabled in this configuration");
     Err(refused(&why, ALTERNATIVES))
 }
 
-/// Why kured cannot be made to want a reboot that its node does not want, and what would change that.
+/// If maint cannot trigger a reboot through kured's sentinel file, returns the reason and a hint.
 fn sentinel_obstacle(places: &[LockLocation], image: &str) -> Option<(String, String)> {
     if let Some((place, command)) = places.iter().find_map(|place| Some((place, place.sentinel_command.as_ref()?))) {
         let why = format!(
-            "kured asks the command `{command}` (--reboot-sentinel-command of {}) whether its node wants a reboot, and looks at \
-             no file that maint could make",
+            "kured runs the command `{command}` (--reboot-sentinel-command of {}) to decide whether to reboot, \
+             so maint cannot trigger it with a sentinel file",
             place.object()
         );
-        return Some((why, "make that command want a reboot on the node, then again".to_owned()));
+        return Some((why, "make that command request a reboot on the node, then try again".to_owned()));
     }
     image.is_empty().then(|| {
         (
-            "kured can be asked only by its sentinel file, and no [kured.sentinel] image is set in this configuration"
+            "maint triggers kured through its sentinel file, but no [kured.sentinel] image is set in this \
+             configuration"
                 .to_owned(),
-            "set it for the leader, and say it here too: --config FILE".to_owned(),
+            "set it in the leader's configuration and pass that here with --config FILE".to_owned(),
         )
     })
 }
 
 fn refused(why: &str, hint: &str) -> anyhow::Error {
-    Failure::usage(format!("{why}\n  what helps: {hint}")).into()
+    Failure::usage(format!("{why}\n  hint: {hint}")).into()
 }
 
 fn read_error(facts: &Facts, why: &str) -> anyhow::Error {
@@ -88,7 +93,8 @@ fn read_error(facts: &Facts, why: &str) -> anyhow::Error {
         return forbidden(Permission::DAEMON_SETS, detail);
     }
     let text = format!(
-        "whether kured asks maint first is not known: {why}\n  what helps: maint doctor; or say who acts: {ALTERNATIVES}"
+        "cannot determine whether kured queries maint: {why}\n  hint: run `maint doctor`, or choose an action: \
+         {ALTERNATIVES}"
     );
     Failure { exit: Exit::Unknown, text }.into()
 }

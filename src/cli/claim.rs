@@ -1,31 +1,31 @@
-//! Whether a program may claim the command of a record now.
+//! Decides whether `maint run` may claim the external action of a Maintenance.
 
 use maint_core::api::Phase;
 use maint_core::api::record::Maintenance;
 use maint_core::jiff::Timestamp;
 
-/// The answer.
+/// Whether the action may be claimed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Claim {
-    /// Not yet, as far as known.
+    /// Not yet.
     Wait,
-    /// All but the node's present boot ID says go.
+    /// The grant is valid, but the node's current boot ID must be checked first.
     NeedsBootId,
-    /// Now, by compare-and-swap on the record that was judged.
+    /// Claim it now, by compare-and-swap on the Maintenance that was evaluated.
     Now,
-    /// It is claimed, and by us.
+    /// This process has already claimed it.
     Owned,
-    /// Never: it is over, or somebody else has it.
+    /// The action can no longer be claimed.
     Never {
-        /// Why.
+        /// The reason.
         why: String,
-        /// Somebody else has the command.
+        /// Another client has claimed the action.
         taken: bool,
     },
 }
 
-/// Judges. A claim needs a `go` that is valid by our clock, for the boot that the node has now. `by` is a name that
-/// nobody else claims with, so that a claim whose answer was lost is known again.
+/// Decides whether `by` may claim the action. A claim needs a grant for the node's current boot that is valid by the
+/// local clock. `by` must be unique, so that a claim whose response was lost can be recognized.
 pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
     let never = |why: String| Claim::Never { why, taken: false };
     let spec = &record.spec;
@@ -33,18 +33,18 @@ pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now
     if let Some(command) = &spec.claimed {
         if command.by == by {
             let in_time = matches!(phase, Phase::Acting | Phase::Returning);
-            return if in_time { Claim::Owned } else { never(format!("the run is {phase} by now")) };
+            return if in_time { Claim::Owned } else { never(format!("the run is already {phase}")) };
         }
-        return Claim::Never { why: format!("{} claimed it", command.by), taken: true };
+        return Claim::Never { why: format!("claimed by {}", command.by), taken: true };
     }
     if let Some(command) = &spec.cancel {
-        return never(format!("{} cancelled it", command.by));
+        return never(format!("cancelled by {}", command.by));
     }
     if let Some(newer) = &spec.superseded_by {
-        return never(format!("{newer} takes its place"));
+        return never(format!("superseded by {newer}"));
     }
     if record.metadata.deletion_timestamp.is_some() {
-        return never("the record is being deleted".to_owned());
+        return never("the Maintenance is being deleted".to_owned());
     }
     match phase {
         Phase::Pending | Phase::Cordoning | Phase::Draining => return Claim::Wait,
@@ -52,14 +52,14 @@ pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now
         _ => return never(format!("the run is {phase}")),
     }
     let Some(intent) = record.status.as_ref().and_then(|status| status.intent.as_ref()) else { return Claim::Wait };
-    // A time that cannot be read is no go.
+    // A grant with an invalid expiry time counts as expired.
     if intent.valid_until.instant().is_none_or(|until| until <= now) || intent.boot_id.is_empty() {
         return Claim::Wait;
     }
     match boot_id {
         None => Claim::NeedsBootId,
         Some(boot_id) if boot_id == intent.boot_id => Claim::Now,
-        // It booted since: the leader sees that too, and decides.
+        // The node has rebooted since the grant. The leader decides what happens next.
         Some(_) => Claim::Wait,
     }
 }
@@ -101,13 +101,13 @@ mod tests {
         let command = || Some(OperatorCommand { by: "ben".into(), ..OperatorCommand::default() });
         let never = |why: &str, taken| Claim::Never { why: why.into(), taken };
         let rows: Vec<(&str, Maintenance, Option<&str>, Claim)> = vec![
-            ("go", acting(|_| {}), Some("b1"), Claim::Now),
+            ("valid grant", acting(|_| {}), Some("b1"), Claim::Now),
             ("the boot ID was not read", acting(|_| {}), None, Claim::NeedsBootId),
             ("another boot", acting(|_| {}), Some("b2"), Claim::Wait),
             ("no intent", acting(|r| status(r).intent = None), Some("b1"), Claim::Wait),
             ("valid for a second", acting(|r| until(r, "2026-11-30T01:00:01Z")), Some("b1"), Claim::Now),
-            ("just over", acting(|r| until(r, "2026-11-30T01:00:00Z")), Some("b1"), Claim::Wait),
-            ("an odd time", acting(|r| until(r, "soon")), Some("b1"), Claim::Wait),
+            ("just expired", acting(|r| until(r, "2026-11-30T01:00:00Z")), Some("b1"), Claim::Wait),
+            ("invalid time", acting(|r| until(r, "soon")), Some("b1"), Claim::Wait),
             ("no status", acting(|r| r.status = None), Some("b1"), Claim::Wait),
             ("pending", acting(|r| status(r).phase = "Pending".into()), Some("b1"), Claim::Wait),
             ("draining", acting(|r| status(r).phase = "Draining".into()), Some("b1"), Claim::Wait),
@@ -129,9 +129,9 @@ mod tests {
                 Some("b1"),
                 never("the run is Held", false),
             ),
-            ("claimed", acting(|r| r.spec.claimed = command()), Some("b1"), never("ben claimed it", true)),
+            ("claimed", acting(|r| r.spec.claimed = command()), Some("b1"), never("claimed by ben", true)),
             (
-                "our own claim whose answer was lost",
+                "own claim whose response was lost",
                 acting(|r| r.spec.claimed = Some(OperatorCommand { by: "anna".into(), ..OperatorCommand::default() })),
                 None,
                 Claim::Owned,
@@ -143,14 +143,14 @@ mod tests {
                     status(r).phase = "Held".into();
                 }),
                 None,
-                never("the run is Held by now", false),
+                never("the run is already Held", false),
             ),
-            ("cancelled", acting(|r| r.spec.cancel = command()), Some("b1"), never("ben cancelled it", false)),
+            ("cancelled", acting(|r| r.spec.cancel = command()), Some("b1"), never("cancelled by ben", false)),
             (
                 "superseded",
                 acting(|r| r.spec.superseded_by = Some("m".into())),
                 Some("b1"),
-                never("m takes its place", false),
+                never("superseded by m", false),
             ),
         ];
         for (row, record, boot_id, expected) in rows {

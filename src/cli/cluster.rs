@@ -1,4 +1,5 @@
-//! What the verbs that ask a cluster for something share: the connection, the records, who asks, what errors mean.
+//! Shared by the subcommands that work with a cluster: the connection, Maintenance lookups, the user's name and error
+//! messages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,36 +25,33 @@ use maint_engine::runtime::{Clock, Rng};
 use super::live::ConnectError;
 use super::{Common, Exit, Failure, terminal};
 
-/// Limit of the question for the leader's Lease.
+/// The timeout for reading the leader's Lease.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Largest Lease that is taken, in bytes.
+/// The maximum size of the Lease in bytes.
 const LEASE_BYTES: usize = 256 * 1024;
-/// What helps where the API server answers, but not well.
-const UNHEALTHY_SERVER_HINT: &str = "kubectl get --raw '/readyz?verbose' asks the same server how it is; then again";
-/// Names that an error spells out.
+/// The hint for an API server that responds with errors.
+const UNHEALTHY_SERVER_HINT: &str = "check the API server with `kubectl get --raw '/readyz?verbose'`, then try again";
 const MAX_NAMES_IN_ERROR: usize = 10;
 
-/// Who asks.
+/// The user who issues a command.
 #[derive(Debug, Clone, Args)]
 pub struct Requester {
-    /// Your name in the record; else USER@host
+    /// Name to record as the requester [default: USER@host]
     #[arg(long = "as", value_name = "NAME")]
     person: Option<String>,
 }
 
 impl Requester {
-    /// The name; never empty.
+    /// The user's name, which is never empty.
     ///
     /// # Errors
-    /// If an empty one was given.
+    /// If `--as` is empty.
     pub fn name(&self) -> Result<String, Failure> {
         match &self.person {
-            Some(name) if name.trim().is_empty() => {
-                Err(Failure::usage("--as needs a name: it says who asked, at three in the morning"))
-            }
+            Some(name) if name.trim().is_empty() => Err(Failure::usage("--as must not be empty")),
             Some(name) => Ok(name.trim().to_owned()),
             None => {
-                let user = variable("USER").or_else(|| variable("LOGNAME")).unwrap_or_else(|| "somebody".to_owned());
+                let user = variable("USER").or_else(|| variable("LOGNAME")).unwrap_or_else(|| "unknown".to_owned());
                 Ok(host().map_or(user.clone(), |host| format!("{user}@{host}")))
             }
         }
@@ -69,7 +67,7 @@ fn host() -> Option<String> {
     variable("HOSTNAME").or_else(file).map(|name| name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
-/// A right that a call needs, for the error that says it is missing.
+/// An RBAC permission that a call needs, for the error that reports it as missing.
 #[derive(Debug, Clone, Copy)]
 pub struct Permission {
     /// `create`, `patch` ...
@@ -79,28 +77,28 @@ pub struct Permission {
 }
 
 impl Permission {
-    /// Reading records.
+    /// Read Maintenances.
     pub const READ: Self = Self { verb: "list", resource: "maintenances.maint.dev" };
-    /// Asking for a run.
+    /// Request a run.
     pub const CREATE: Self = Self { verb: "create", resource: "maintenances.maint.dev" };
-    /// Saying a word.
+    /// Send a command to a run.
     pub const COMMAND: Self = Self { verb: "patch", resource: "maintenances.maint.dev" };
-    /// Halting.
+    /// Halt maintenance.
     pub const HALT: Self = Self { verb: "patch", resource: "configmaps" };
-    /// Holding a node.
+    /// Put a node on hold.
     pub const HOLD: Self = Self { verb: "patch", resource: "nodes" };
-    /// Reading reports.
+    /// Read reports.
     pub const REPORTS: Self = Self { verb: "list", resource: "maintenancereports.maint.dev" };
-    /// Accepting a post-check.
+    /// Accept a post-check.
     pub const ACCEPT: Self = Self { verb: "patch", resource: "maintenancereports.maint.dev" };
-    /// Taking somebody out of kured's lock.
+    /// Remove a holder from kured's lock.
     pub const LOCK: Self = Self { verb: "patch", resource: "daemonsets.apps" };
-    /// Reading kured's DaemonSet.
+    /// Read kured's DaemonSet.
     pub const DAEMON_SETS: Self = Self { verb: "list", resource: "daemonsets.apps" };
-    /// Reading nodes.
+    /// Read nodes.
     pub const NODES: Self = Self { verb: "list", resource: "nodes" };
 
-    /// The roles for people that have it.
+    /// The user roles that grant this permission.
     fn roles(self) -> Vec<&'static str> {
         let has = |account: Account| {
             permissions().iter().any(|grant| {
@@ -114,27 +112,27 @@ impl Permission {
     }
 }
 
-/// A connected cluster.
+/// A connection to a cluster.
 pub struct Session {
-    /// The settings of this machine; the leader has its own.
+    /// The local settings. The leader's may differ.
     pub settings: Settings,
-    /// Time.
+    /// The clock.
     pub clock: Clock,
-    /// Ends of names.
+    /// Generates name suffixes.
     pub rng: Rng,
-    /// What a person may ask for.
+    /// Sends operator writes.
     pub requests: Requests,
-    /// Reads records.
+    /// Reads Maintenances.
     pub records: KubeRecords,
     client: kube::Client,
     observer: LiveObserver,
 }
 
 impl Session {
-    /// Connects.
+    /// Connects to the cluster.
     ///
     /// # Errors
-    /// If the configuration is bad, or the cluster cannot be asked at all; the text ends with what helps.
+    /// If the configuration is invalid or the cluster is unreachable. The message ends with a hint.
     pub async fn open(common: &Common) -> anyhow::Result<Self> {
         let settings = common.settings()?;
         install_crypto_provider();
@@ -145,7 +143,7 @@ impl Session {
         Ok(Self::new(settings, clock, Rng::from_os(), servers, client))
     }
 
-    /// One over a client that is connected already.
+    /// Creates a session from a connected client.
     pub fn new(
         settings: Settings,
         clock: Clock,
@@ -165,28 +163,28 @@ impl Session {
         }
     }
 
-    /// The present time, in whole seconds as records have it.
+    /// The current time, truncated to seconds as in a Maintenance.
     pub fn now(&self) -> Timestamp {
         let now = self.clock.now();
         Timestamp::from_second(now.as_second()).unwrap_or(now)
     }
 
-    /// The cluster, for people.
+    /// Describes the cluster, for messages.
     pub fn source(&self) -> String {
         self.observer.source()
     }
 
-    /// Reads sources, freshly.
+    /// Reads the current state of the given sources.
     pub async fn facts(&self, sources: &[SourceId]) -> Facts {
         self.observer
             .observe(&Wanted { sources: sources.iter().copied().collect(), target: None, all_paths: false })
             .await
     }
 
-    /// One node, freshly.
+    /// Reads one node.
     ///
     /// # Errors
-    /// If there is no such node (usage, with the nearest), it cannot be understood, or the nodes cannot be read.
+    /// If the node does not exist (a usage error that suggests the nearest name), is malformed, or cannot be read.
     pub async fn node(&self, name: &str) -> anyhow::Result<Node> {
         let facts = self.facts(&[SourceId::Nodes]).await;
         let items = match &facts.nodes {
@@ -195,12 +193,10 @@ impl Session {
                 return Err(forbidden(Permission::NODES, detail));
             }
             Observation::Failed { kind, detail, .. } => {
-                let text = format!(
-                    "cannot tell which nodes there are ({kind}): {detail}\n  what helps: {UNHEALTHY_SERVER_HINT}"
-                );
+                let text = format!("cannot list nodes ({kind}): {detail}\n  hint: {UNHEALTHY_SERVER_HINT}");
                 return Err(Failure { exit: Exit::Unknown, text }.into());
             }
-            _ => return Err(anyhow!("cannot tell which nodes there are")),
+            _ => return Err(anyhow!("cannot list nodes")),
         };
         let mut known = Vec::new();
         for item in items {
@@ -216,7 +212,7 @@ impl Session {
         Err(Failure::usage(UnknownName::new("node", name, known).to_string()).into())
     }
 
-    /// The leader's Lease; absent where there is none.
+    /// Reads the leader's Lease. The result is `Absent` if it does not exist.
     pub async fn lease(&self) -> Observation<Lease> {
         let at = self.clock.now();
         let failed = |kind: &str, detail: String| {
@@ -227,23 +223,23 @@ impl Session {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{}", names::LEASE);
         let (code, body) = match get(&self.client, &self.clock, &path, &[], LEASE_TIMEOUT, LEASE_BYTES).await {
             Exchange::Complete { head, body, truncated: false } => (head.status.as_u16(), body),
-            Exchange::Complete { .. } => return failed("server", "a Lease of more than 256 KiB".to_owned()),
+            Exchange::Complete { .. } => return failed("server", "the Lease is larger than 256 KiB".to_owned()),
             Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => {
                 return failed("transport", failure.detail);
             }
-            Exchange::TimedOut(limit) => return failed("timeout", format!("no answer within {} s", limit.as_secs())),
+            Exchange::TimedOut(limit) => return failed("timeout", format!("no response within {}s", limit.as_secs())),
         };
         let document: serde_json::Value = match serde_json::from_slice(&body) {
             Ok(document) => document,
             Err(error) => return failed("server", format!("HTTP {code}: {error}")),
         };
-        let message = || document.get("message").and_then(serde_json::Value::as_str).unwrap_or("no text").to_owned();
+        let message = || document.get("message").and_then(serde_json::Value::as_str).unwrap_or("no message").to_owned();
         match code {
             200 => match Fields::root("Lease", &document).and_then(|root| Lease::decode(&root)) {
                 Ok(value) => Observation::Known { value, at },
                 Err(bad) => failed("server", bad.to_string()),
             },
-            // Only a Status says that it is not there; anything else that answers 404 is no API server.
+            // Only a Status means that the Lease is absent. Any other 404 does not come from an API server.
             404 if document.get("kind").and_then(serde_json::Value::as_str) == Some("Status") => {
                 Observation::Absent { at }
             }
@@ -252,50 +248,50 @@ impl Session {
         }
     }
 
-    /// All records, or those that are not over.
+    /// Lists the unfinished Maintenances, or all of them with `include_finished`.
     ///
     /// # Errors
-    /// If they cannot be read; missing CRDs come with the command that installs them.
+    /// If they cannot be read. If the CRDs are missing, the message shows how to install them.
     pub async fn list(&self, include_finished: bool) -> anyhow::Result<Vec<Maintenance>> {
         self.records.list(include_finished).await.map_err(|error| explain(error, Permission::READ))
     }
 
-    /// All records, and why others cannot be understood.
+    /// Lists all Maintenances, and the errors for those that cannot be parsed.
     ///
     /// # Errors
-    /// As [`Session::list`].
+    /// See [`Session::list`].
     pub async fn all(&self) -> anyhow::Result<(Vec<Maintenance>, Vec<String>)> {
         self.records.all(true).await.map_err(|error| explain(error, Permission::READ))
     }
 
-    /// All reports, and why others cannot be understood.
+    /// Lists all reports, and the errors for those that cannot be parsed.
     ///
     /// # Errors
-    /// As [`Session::list`].
+    /// See [`Session::list`].
     pub async fn reports(&self) -> anyhow::Result<(Vec<MaintenanceReport>, Vec<String>)> {
         let reports = KubeReports::new(self.client.clone(), self.clock.clone());
         reports.all().await.map_err(|error| explain(error, Permission::REPORTS))
     }
 
-    /// The records of a node that are not over.
+    /// Lists a node's unfinished Maintenances.
     ///
     /// # Errors
-    /// As [`Session::list`].
+    /// See [`Session::list`].
     pub async fn active_of(&self, node: &str) -> anyhow::Result<Vec<Maintenance>> {
         let mut records = self.list(false).await?;
         records.retain(|record| record.spec.node_name == node && !record.phase().is_terminal());
         Ok(records)
     }
 
-    /// A record by its name.
+    /// Reads a Maintenance by name.
     ///
     /// # Errors
-    /// If there is none (usage, with the nearest), or it cannot be read.
+    /// If it does not exist (a usage error that suggests the nearest name) or cannot be read.
     pub async fn record(&self, name: &str) -> anyhow::Result<Maintenance> {
         if let Some(record) = self.records.get(name).await.map_err(|error| explain(error, Permission::READ))? {
             return Ok(record);
         }
-        // A missing CRD looks like a missing record; the list tells them apart.
+        // A missing CRD also returns 404. Listing distinguishes the two cases.
         let mut records = self.list(true).await?;
         let of_node: Vec<String> = records
             .iter()
@@ -303,20 +299,20 @@ impl Session {
             .map(name_of)
             .collect();
         if !of_node.is_empty() {
-            let text = format!("`{name}` is a node; the record of its run is {}", of_node.join(", "));
+            let text = format!("`{name}` is a node; use the name of its run: {}", of_node.join(", "));
             return Err(Failure::usage(text).into());
         }
         records.sort_by_key(|record| std::cmp::Reverse(record.metadata.creation_timestamp.as_ref().map(|at| at.0)));
-        let mut unknown = UnknownName::new("record", name, records.iter().map(name_of).collect());
+        let mut unknown = UnknownName::new("run", name, records.iter().map(name_of).collect());
         unknown.known.truncate(MAX_NAMES_IN_ERROR);
         if unknown.known.is_empty() {
-            return Err(Failure::usage(format!("unknown record `{name}`; there are none")).into());
+            return Err(Failure::usage(format!("unknown run `{name}`; there are no runs")).into());
         }
         Err(Failure::usage(unknown.to_string()).into())
     }
 
-    /// A word for a record. It is never dated before the present phase: a word that looks older is not heard, and
-    /// this machine's clock may be behind the leader's.
+    /// Builds an operator command. It is never dated before the start of the current phase, because the leader ignores
+    /// older commands and the local clock may be behind the leader's.
     pub fn command(&self, by: &str, record: &Maintenance) -> OperatorCommand {
         let started = record.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
         let now = self.now();
@@ -328,7 +324,7 @@ impl Session {
     }
 }
 
-/// The name of a record.
+/// The name of a Maintenance.
 pub fn name_of(record: &Maintenance) -> String {
     record.metadata.name.clone().unwrap_or_default()
 }
@@ -338,71 +334,71 @@ pub fn name_and_phase(record: &Maintenance) -> String {
     format!("{} ({})", name_of(record), record.phase())
 }
 
-/// What a failed call means to a person, and what helps. A missing object of a known kind is told by the caller, so
-/// what is not found here is the kind.
+/// Turns a failed call into an error message with a hint. Callers handle missing objects, so `NotFound` here means that
+/// the CRD is missing.
 pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
     match error {
-        WriteError::NotFound(_) => anyhow!(
-            "the cluster does not know maint's records: their CRDs are not installed\n  what helps: maint crds | \
-             kubectl apply -f -"
-        ),
+        WriteError::NotFound(_) => {
+            anyhow!("maint's CRDs are not installed in this cluster\n  hint: maint crds | kubectl apply -f -")
+        }
         WriteError::Forbidden(detail) => forbidden(permission, &detail),
         WriteError::Conflict(detail) => {
-            let text =
-                format!("somebody else wrote first: {detail}\n  what helps: look with `maint status`, then again");
+            let text = format!("conflict with another write: {detail}\n  hint: check `maint status`, then try again");
             Failure { exit: Exit::Conflict, text }.into()
         }
         error @ (WriteError::TimedOut { .. } | WriteError::Transport(_)) => {
-            anyhow!("{error}\n  what helps: `maint status` shows whether it did")
+            anyhow!("{error}\n  hint: check with `maint status` whether the request took effect")
         }
-        // What is stored is odd, not the server.
+        // The stored object is malformed. The server is healthy.
         WriteError::Server(why) if why.contains("cannot be understood") => {
-            anyhow!("{why}\n  what helps: kubectl get {}, and a maint as new as the leader's", permission.resource)
+            anyhow!(
+                "{why}\n  hint: inspect it with `kubectl get {}`, and use a maint version at least as new as \
+                 the leader's",
+                permission.resource
+            )
         }
-        error @ (WriteError::NotRead(_) | WriteError::Server(_)) => {
-            anyhow!("{error}\n  what helps: {UNHEALTHY_SERVER_HINT}")
-        }
+        error @ (WriteError::NotRead(_) | WriteError::Server(_)) => anyhow!("{error}\n  hint: {UNHEALTHY_SERVER_HINT}"),
         error => anyhow!("{error}"),
     }
 }
 
-/// Who lacks a right, and which of maint's roles has it.
+/// The error for a missing permission. It names the maint roles that grant it.
 pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
     let Permission { verb, resource } = permission;
     if detail.contains("Unauthorized") {
         return anyhow!(
-            "the API server does not know you: {detail}\n  what helps: kubectl auth whoami asks the same server; has the token or \
-             certificate of the kubeconfig expired?"
+            "the API server rejected your credentials: {detail}\n  hint: check them with `kubectl auth whoami`; \
+             the token or certificate in the kubeconfig may have expired"
         );
     }
     let hint = match permission.roles().as_slice() {
-        [] => "no role of maint gives it to people, since it leads to root on every node: ask whoever runs the cluster"
+        [] => "no maint role grants it to users, because it allows root access to every node; ask a cluster \
+             administrator"
             .to_owned(),
-        roles => format!("{} has it (deploy/README.md, \"Let people in\")", roles.join(" or ")),
+        roles => format!("it is granted by {} (see deploy/README.md)", roles.join(" or ")),
     };
     anyhow!(
-        "you lack the right to {verb} {resource}: {detail}\n  what helps: {hint}; `kubectl auth can-i {verb} {resource}` asks \
-         for it"
+        "you do not have permission to {verb} {resource}: {detail}\n  hint: {hint}; check with `kubectl auth \
+         can-i {verb} {resource}`"
     )
 }
 
-/// Tells which objects were left out since they cannot be understood: what is left out must not look like what is not
-/// there.
+/// Warns about objects that were skipped because they are malformed, so that they are not mistaken for absent.
 ///
 /// # Errors
-/// If stderr is gone.
+/// If stderr is closed.
 pub fn warn_skipped(malformed: &[String]) -> std::io::Result<()> {
     malformed
         .iter()
-        .try_for_each(|why| terminal::stderr(&format!("left out, since it cannot be understood: {}\n", sanitize(why))))
+        .try_for_each(|why| terminal::stderr(&format!("warning: skipped a malformed object: {}\n", sanitize(why))))
 }
 
-/// A word makes no sense now: exit code 6, with why.
+/// The error for a command that conflicts with the current state (exit code 6).
 pub fn conflict(text: impl Into<String>) -> anyhow::Error {
     Failure { exit: Exit::Conflict, text: text.into() }.into()
 }
 
-/// Whether a run is in a phase before commit.
+/// Whether the phase comes before the commit.
 pub const fn is_before_commit(phase: Phase) -> bool {
     matches!(phase, Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting)
 }
@@ -430,9 +426,9 @@ mod tests {
             assert_eq!(&permission.roles(), expected, "{permission:?}");
         }
         let text = forbidden(Permission::LOCK, "no").to_string();
-        assert!(text.contains("no role of maint gives it to people"), "{text}");
+        assert!(text.contains("no maint role grants it to users"), "{text}");
         let text = forbidden(Permission::READ, "HTTP 401: Unauthorized").to_string();
-        assert!(text.starts_with("the API server does not know you: "), "{text}");
+        assert!(text.starts_with("the API server rejected your credentials: "), "{text}");
     }
 
     #[test]
@@ -450,9 +446,9 @@ mod tests {
         let limit = Duration::from_secs(8);
         let rows: [(&str, WriteError, Option<Exit>, &str); 5] = [
             ("no CRD", WriteError::NotFound("n".into()), None, "maint crds | kubectl apply -f -"),
-            ("forbidden", WriteError::Forbidden("d".into()), None, "the right to create maintenances.maint.dev: d\n"),
-            ("conflict", WriteError::Conflict("c".into()), Some(Exit::Conflict), "somebody else wrote first: c\n"),
-            ("late", WriteError::TimedOut { limit }, None, "no answer within 8 s; it may have happened\n"),
+            ("forbidden", WriteError::Forbidden("d".into()), None, "permission to create maintenances.maint.dev: d\n"),
+            ("conflict", WriteError::Conflict("c".into()), Some(Exit::Conflict), "conflict with another write: c\n"),
+            ("late", WriteError::TimedOut { limit }, None, "no response within 8s; the write may have been applied\n"),
             ("refused", WriteError::Invalid("i".into()), None, "the API server does not accept it: i"),
         ];
         for (row, error, exit, expected) in rows {

@@ -1,15 +1,13 @@
-//! A dump: files of `kubectl get KIND -A -o yaml|json` output instead of a live cluster.
+//! Reads a dump: files with the output of `kubectl get KIND -A -o yaml|json`, in place of a live cluster.
 //!
-//! A dump tells less than a cluster, and nothing that it does not tell is taken for fine:
-//! - a kind that is built in, or in the dump's CRD list, and has no file is *unknown*, and the message names the
-//!   command that is missing; a kind whose group the CRD list lacks is *absent*;
-//! - `kubectl get -o yaml` writes an empty `List` both for "there are none" and for "you may not see them" (the error
-//!   goes to stderr only), so an empty `List` is unknown unless `--complete` says otherwise. The typed lists of
-//!   `kubectl get --raw` do not have this flaw;
-//! - objects that are there one by one (`kubectl get KIND NAME`) do not tell whether there are others: a kind without
-//!   a list is unknown unless `--complete` says otherwise;
-//! - an object that is there twice with different contents is an error: the files are of different moments, and
-//!   which of them is newer cannot be told (resourceVersions are not comparable by their contract).
+//! Missing information is never treated as healthy:
+//! - A kind without a file is *unknown* if it is built in or in the dump's CRD list. It is *absent* if the CRD list
+//!   lacks its group.
+//! - An empty `List` is unknown without `--complete`, because kubectl also writes one when access is forbidden. The
+//!   typed lists of `kubectl get --raw` are not ambiguous.
+//! - A kind with only single objects (`kubectl get KIND NAME`) is unknown without `--complete`, because there may be
+//!   others.
+//! - An object that appears twice with different contents is an error, because resourceVersions cannot be compared.
 
 mod documents;
 mod files;
@@ -35,16 +33,16 @@ use objects::{Coverage, Object, Objects};
 
 pub use files::Limits;
 
-/// Why a dump cannot be judged: file, line, and what to do.
+/// An error in a dump, with its location and a remedy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct DumpError {
-    /// The file or folder.
+    /// The file or directory.
     pub path: PathBuf,
-    /// Line, from 1, where one can be named.
+    /// The 1-based line number, if known.
     pub line: Option<usize>,
     /// What is wrong.
     pub problem: String,
-    /// What to do.
+    /// How to fix it.
     pub help: String,
 }
 
@@ -69,15 +67,15 @@ impl fmt::Display for DumpError {
 pub struct Dump {
     objects: Objects,
     complete: bool,
-    /// The same files as each custom gate sees them: with its one kind.
+    /// The dump as seen by each custom gate, with only that gate's kind.
     custom: BTreeMap<CustomId, Self>,
 }
 
 impl Dump {
-    /// Reads a file, or all files of a folder, for the built-in gates and these custom ones.
+    /// Reads a file or a directory, for the built-in gates and the given custom gates.
     ///
     /// # Errors
-    /// If anything in it is empty, cut, foreign, contradictory or beyond the limits: then nothing is judged.
+    /// If any file is empty, truncated, not Kubernetes output, inconsistent or over the limits.
     pub fn read(path: &Path, complete: bool, limits: Limits, gates: &[&CustomGate]) -> Result<Self, DumpError> {
         let mut objects = Objects::default();
         let only = |row| Self { objects: Objects::only(row), complete, custom: BTreeMap::new() };
@@ -95,7 +93,8 @@ impl Dump {
         Ok(Self { objects, complete, custom })
     }
 
-    /// Evaluates the expressions of custom gates. Nobody is asked: what a server says now is not of the dump's time.
+    /// Evaluates the CEL expressions of custom gates. HTTP gates are skipped, because a response would not reflect the
+    /// time of the dump.
     pub async fn evaluate_custom_gates(
         &self,
         queries: Vec<(&CustomGate, String, CustomCheck)>,
@@ -116,14 +115,14 @@ impl Dump {
         results
     }
 
-    /// The newest `renewTime` of all Leases: a kubelet renews its own every ten seconds, so this is when the dump was
-    /// taken, by the clock of the node that is ahead.
+    /// The newest `renewTime` of all Leases. Kubelets renew every ten seconds, so this approximates the time of the
+    /// dump, by the clock that is furthest ahead.
     #[must_use]
     pub fn newest_lease(&self) -> Option<Timestamp> {
         self.objects.of(SourceId::Leases).iter().filter_map(renew_time).max()
     }
 
-    /// What the dump says, as a live list would: with the namespaces of the settings, observed at the dump's clock.
+    /// Returns the facts that live lists would return for the configured namespaces, observed at `at`.
     #[must_use]
     pub fn facts(&self, settings: &Settings, at: Timestamp) -> Facts {
         let mut facts = Facts::default();
@@ -142,15 +141,15 @@ impl ListSource for Reader<'_> {
     fn list<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
         let (spec, at) = (*row, self.at);
         let failed = |kind, detail| Observation::Failed { kind, detail, at };
-        // Where the fact is not decoded yet: a kind is kept once, whatever rows read it.
+        // Objects are stored once per kind, even if several sources read that kind.
         let kind = &self.dump.objects.row_of(&spec);
         match self.dump.objects.coverage(kind) {
             Coverage::Failed { kind, detail } => return failed(*kind, detail.clone()),
             Coverage::Missing => return self.without_file(&spec),
             Coverage::Singles { file } if !self.dump.complete => {
                 let detail = format!(
-                    "the dump has single objects of kind {} ({}) and no list, so there may be others; save `kubectl get {} -A -o \
-                     yaml`, or say --complete",
+                    "the dump has single objects of kind {} ({}) but no list, so there may be others; save the \
+                     output of `kubectl get {} -A -o yaml`, or use --complete",
                     spec.kind,
                     file.display(),
                     full_resource(&spec)
@@ -159,8 +158,8 @@ impl ListSource for Reader<'_> {
             }
             Coverage::EmptyList { file } if !self.dump.complete => {
                 let detail = format!(
-                    "{} holds an empty List, which kubectl writes for \"none\" and for \"forbidden\" alike; save `kubectl \
-                     get --raw {}` instead, or say --complete",
+                    "{} contains an empty List, which kubectl also writes when access is forbidden; save the \
+                     output of `kubectl get --raw {}` instead, or use --complete",
                     file.display(),
                     raw_path(&spec)
                 );
@@ -205,11 +204,11 @@ impl ListSource for Reader<'_> {
     }
 }
 
-/// Seconds before the newest renewal within which a kubelet's Lease proves that its node is there: four renewals.
+/// A node must exist if its Lease was renewed within this many seconds (four renewals) of the newest one.
 const ALIVE_SECONDS: i64 = 40;
 
 impl Reader<'_> {
-    /// A kind without a file: absent only where the dump's CRD list lacks its whole group.
+    /// The result for a kind without a file. It is absent only if the dump's CRD list lacks its group.
     fn without_file<T>(&self, spec: &SourceSpec) -> Observation<T> {
         let at = self.at;
         let kind = if spec.group.is_empty() { spec.kind.to_owned() } else { format!("{} ({})", spec.kind, spec.group) };
@@ -219,8 +218,8 @@ impl Reader<'_> {
         } else {
             match self.dump.objects.crd_groups() {
                 None => format!(
-                    "no file in the dump has kind {kind}, and no CRD list tells whether it exists; add the output of \
-                     `kubectl get crd -o yaml`"
+                    "no file in the dump has kind {kind}, and there is no CRD list to show whether it is \
+                     installed; add the output of `kubectl get crd -o yaml`"
                 ),
                 Some(groups) if !groups.contains(spec.group) => return Observation::Absent { at },
                 Some(_) => format!("no file in the dump has kind {kind}, whose group is in the CRD list; {add}"),
@@ -231,12 +230,12 @@ impl Reader<'_> {
 
     fn is_wanted(&self, spec: &SourceSpec, object: &Object) -> bool {
         let namespace = object.metadata("namespace").unwrap_or_default();
-        // An object without a namespace where its kind has one is odd; the gate shall see it.
+        // Keep an object that lacks its namespace, so that the gate can report it.
         let in_namespace = namespace.is_empty() || self.namespaces(spec).is_none_or(|names| names.contains(&namespace));
         in_namespace && spec.label_selector.is_none_or(|selector| has_label(&object.value, selector))
     }
 
-    /// A kubelet that renews its Lease without a Node in the dump: only some of the nodes were saved, by name or label.
+    /// Detects a renewed node Lease without a Node, which means that only some nodes were saved.
     fn missing_node(&self, spec: &SourceSpec, nodes: &[Object]) -> Option<String> {
         if spec.id != SourceId::Nodes {
             return None;
@@ -252,12 +251,12 @@ impl Reader<'_> {
         let missing =
             leases.filter(is_alive).filter_map(|lease| lease.metadata("name")).find(|name| !known.contains(name))?;
         Some(format!(
-            "the kubelet of {missing} renews its Lease, and the dump has no Node {missing}; save `kubectl get nodes -A -o yaml`, \
-             without names and labels"
+            "the dump has a current Lease for {missing} but no Node {missing}; save the output of `kubectl get \
+             nodes -A -o yaml` without names or selectors"
         ))
     }
 
-    /// The namespaces of a live list; none for all.
+    /// The namespaces that a live list would read, or `None` for all.
     fn namespaces(&self, spec: &SourceSpec) -> Option<Vec<&str>> {
         let settings = self.settings;
         match spec.namespaces {
@@ -275,8 +274,8 @@ impl Reader<'_> {
         }
     }
 
-    /// A list that has objects, and none where maint looks: Longhorn runs in another namespace than the settings say,
-    /// or `-A` was forgotten. Taking that for an empty list would be taking it for fine.
+    /// Detects a list that has objects, but none in the expected namespace. Either Longhorn's namespace is
+    /// misconfigured or the dump was taken without `-A`. Treating the list as empty would hide problems.
     fn missing_namespace(&self, spec: &SourceSpec, all: &[Object], wanted: &[&Object]) -> Option<String> {
         if all.is_empty() || !wanted.is_empty() {
             return None;
@@ -288,20 +287,20 @@ impl Reader<'_> {
         let resource = full_resource(spec);
         match (spec.namespaces, found.as_slice()) {
             (Namespaces::Longhorn, found) => Some(format!(
-                "all {resource} of the dump are in {}, none in {expected}; set [longhorn] namespace",
+                "all {resource} in the dump are in {}, none in {expected}; set [longhorn] namespace",
                 found.join(", ")
             )),
             // Every namespace has a ConfigMap (kube-root-ca.crt), so a single namespace means a dump without -A.
             (Namespaces::Own, [only]) => Some(format!(
-                "the dump has {resource} of namespace {only} only, none of {expected}; save `kubectl get {resource} -A \
-                 -o yaml`"
+                "the dump has {resource} only from namespace {only}, none from {expected}; save the output of \
+                 `kubectl get {resource} -A -o yaml`"
             )),
             _ => None,
         }
     }
 }
 
-/// The pods that some DaemonSets select; `who` says whose these are and what they do.
+/// Returns the pods that match any selector. `description` starts the error message, such as `kured runs`.
 fn selected_by<'o>(
     description: &str,
     selectors: &[PodSelector],
@@ -310,7 +309,8 @@ fn selected_by<'o>(
     for PodSelector { namespace, .. } in selectors {
         if !pods.iter().any(|pod| pod.metadata("namespace") == Some(namespace)) {
             let detail = format!(
-                "{description} in {namespace}, and the dump has no pods of it; save `kubectl get pods -A -o yaml`"
+                "{description} in {namespace}, but the dump has no pods from that namespace; save the \
+                     output of `kubectl get pods -A -o yaml`"
             );
             return Err((FailureKind::Partial, detail));
         }
@@ -324,7 +324,7 @@ fn selected_by<'o>(
     Ok(pods.iter().filter(|pod| selectors.iter().any(|one| selects(one, pod))).collect())
 }
 
-/// Decodes an object, unless its version is another than the one that the decoder knows.
+/// Decodes an object. An unexpected API version makes it malformed.
 fn item<S: Source>(spec: &SourceSpec, object: &Object) -> Item<S> {
     let version = object.api_version.rsplit('/').next().unwrap_or_default();
     if version == spec.version {
@@ -335,7 +335,7 @@ fn item<S: Source>(spec: &SourceSpec, object: &Object) -> Item<S> {
     Item::Malformed(Malformed {
         object: object.name(spec.kind),
         path: "apiVersion".to_owned(),
-        problem: format!("is {}, wanted {wanted}", object.api_version),
+        problem: format!("is {}, expected {wanted}", object.api_version),
     })
 }
 
@@ -347,7 +347,7 @@ fn has_label(value: &Value, selector: &str) -> bool {
     let label = |key: &str| value.pointer("/metadata/labels").and_then(|labels| labels.get(key));
     match selector.split_once('=') {
         Some((key, wanted)) => label(key).and_then(Value::as_str) == Some(wanted),
-        // A key alone: the label is there.
+        // A bare key matches if the label exists.
         None => label(selector).is_some(),
     }
 }

@@ -1,45 +1,45 @@
-//! Exit codes: what a script can tell apart.
+//! Exit codes and error output.
 
 use maint_core::api::Verdict;
 use std::process::ExitCode;
 
-/// The exit codes of every verb. 3, 4, 6 and 7 may pass by waiting.
+/// The exit codes of all subcommands. The conditions behind 3, 4, 6 and 7 may resolve by themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(dead_code, reason = "the codes are a contract as a whole; verbs to come give the others")]
+#[allow(dead_code, reason = "all codes are part of the public contract, even if unused")]
 #[repr(u8)]
 pub enum Exit {
-    /// Fine; warnings allowed.
+    /// Success, possibly with warnings.
     Success = 0,
-    /// Could not run: unreadable input, no API, an internal error.
+    /// The command failed: unreadable input, an unreachable API or an internal error.
     Error = 1,
-    /// The command line makes no sense, or a prompt was refused.
+    /// The command line is invalid, or the user declined a prompt.
     Usage = 2,
-    /// A gate blocks, or a cell of the matrix is broken: a decision, not a failure.
+    /// A gate blocks or a matrix path is broken. This is a result, not a failure of the command.
     Blocked = 3,
-    /// A gate could not be judged, and none blocks.
+    /// A gate could not be evaluated, and none blocks.
     Unknown = 4,
-    /// A person is needed, or the run ended Failed or Cancelled.
+    /// Manual intervention is needed, or the run ended Failed or Cancelled.
     NeedsAttention = 5,
-    /// Somebody else is at it: another run, a lock, a lost race.
+    /// A conflict with another run, a lock or a concurrent write.
     Conflict = 6,
-    /// Waited too long, or no leader took the record; the work may go on.
+    /// The wait timed out, or no leader picked up the run. The work may continue.
     TimedOut = 7,
-    /// Interrupted. The run goes on, and the text says so.
+    /// Interrupted. A run in progress continues.
     Interrupted = 130,
 }
 
-/// Shown below `--help`; the guide has the same table, and a test compares.
+/// Shown below `--help`. A test checks that the guide has the same table.
 pub const HELP: &str = "\
 Exit codes:
-  0    fine (warnings allowed)
-  1    error: unreadable input, no API
-  2    usage
+  0    success (warnings allowed)
+  1    error, such as unreadable input or an unreachable API
+  2    usage error
   3    a gate blocks
-  4    a gate could not be judged, and none blocks
-  5    a person is needed, or the run ended Failed or Cancelled
-  6    conflict: another run, a lock, a lost race
-  7    waited too long, or no leader took the record
-  130  interrupted; a run goes on";
+  4    a gate could not be evaluated, and none blocks
+  5    manual intervention is needed, or the run ended Failed or Cancelled
+  6    conflict with another run, a lock or a concurrent write
+  7    timed out, or no leader picked up the run
+  130  interrupted; a run in progress continues";
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
@@ -57,38 +57,38 @@ impl From<Verdict> for Exit {
     }
 }
 
-/// An error that wants another exit code than 1.
+/// An error with an exit code other than 1.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
 pub struct Failure {
-    /// The code.
+    /// The exit code.
     pub exit: Exit,
-    /// What to tell.
+    /// The message.
     pub text: String,
 }
 
 impl Failure {
-    /// The command line makes no sense.
+    /// Creates a usage error.
     pub fn usage(text: impl Into<String>) -> Self {
         Self { exit: Exit::Usage, text: text.into() }
     }
 }
 
-/// Tells an error on stderr and gives its exit code.
+/// Prints an error to stderr and returns its exit code.
 pub fn report_error(error: &anyhow::Error) -> Exit {
-    // Whoever closed the pipe has read enough: `maint check | head` is no failure.
+    // A closed pipe, as in `maint check | head`, is not a failure.
     if error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == std::io::ErrorKind::BrokenPipe) {
         return Exit::Success;
     }
     let text = format!("{error:#}");
-    // Rendered errors of a configuration file begin with the word already.
+    // Rendered configuration errors already have the prefix.
     let rendered = text.starts_with("error: ") || text.starts_with("\u{1b}[");
     let text = if rendered { text } else { format!("error: {}", sanitize_lines(&text)) };
     let _ = super::terminal::stderr(&format!("{text}\n"));
     error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit)
 }
 
-/// An error with its lines, and nothing else in it that steers a terminal: API servers and webhooks put words into it.
+/// Escapes control characters except newlines. Errors can contain text from API servers and webhooks.
 fn sanitize_lines(text: &str) -> String {
     text.split('\n').map(maint_core::text::sanitize).collect::<Vec<_>>().join("\n")
 }
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn escapes_terminal_control_characters() {
-        assert_eq!(sanitize_lines("no: \u{1b}[2Jgone\n  what helps: x"), "no: \\u{1b}[2Jgone\n  what helps: x");
+        assert_eq!(sanitize_lines("no: \u{1b}[2Jgone\n  hint: x"), "no: \\u{1b}[2Jgone\n  hint: x");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! `maint explain`: what a reason or a gate means and what to do. Needs no cluster.
+//! `maint explain`: describes a gate or a reason and what to do about it. Needs no cluster.
 
 mod custom;
 mod runbooks;
@@ -21,14 +21,14 @@ pub struct Explain {
     name: Option<String>,
 }
 
-/// What a name means.
+/// What a name refers to.
 enum Subject {
     Gate(&'static GateSpec),
     Reason(Reason),
 }
 
 impl Explain {
-    /// Runs it.
+    /// Runs the subcommand.
     pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (text, document) = match &self.name {
             None => {
@@ -62,7 +62,7 @@ impl Explain {
     }
 }
 
-/// Finds a gate or a reason; upper and lower case do not matter to somebody who types it.
+/// Finds a gate or a reason, ignoring case.
 fn find(name: &str) -> Result<Subject, Failure> {
     let reason = Reason::ALL.iter().copied().find(|reason| reason.as_str().eq_ignore_ascii_case(name));
     let gate = GateId::ALL.iter().copied().find(|gate| gate.as_str().eq_ignore_ascii_case(name)).and_then(spec_of);
@@ -88,7 +88,8 @@ fn describe(gate: &GateSpec) -> Value {
 }
 
 fn list() -> String {
-    let mut text = String::from("The gates, in the order in which they are told. `maint explain NAME` tells more.\n");
+    let mut text =
+        String::from("Gates, in the order in which they are reported. Run `maint explain NAME` for details.\n");
     for gate in GATES {
         let _ = write!(text, "\n{} ({})\n  {}\n", gate.id, gate.default_policy, gate.doc);
         for reason in gate.reasons {
@@ -108,7 +109,7 @@ fn format_gate(gate: &GateSpec) -> String {
     let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();
     let reads: Vec<&str> = gate.reads.iter().map(|source| source.as_str()).collect();
     let mut text = format!(
-        "{}\n  asks     {}\n  moments  {}\n  reads    {}\n  policy   {} unless [gates] says otherwise\n  reasons\n",
+        "{}\n  checks   {}\n  moments  {}\n  reads    {}\n  policy   {} unless set in [gates]\n  reasons\n",
         gate.id,
         gate.doc,
         moments.join(", "),
@@ -133,5 +134,5 @@ fn format_reason(reason: Reason) -> String {
         gates.join(", ")
     };
     let runbook = runbooks::of(reason);
-    format!("{runbook}\nGiven by: {reported_by}\n")
+    format!("{runbook}\nReported by: {reported_by}\n")
 }

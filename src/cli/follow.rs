@@ -1,4 +1,4 @@
-//! Watching a run to its end: what is told on the way, and how the watching can end.
+//! Follows a run until it ends and prints its progress.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -18,35 +18,34 @@ use super::terminal::Screen;
 use super::{Common, Exit, Output, terminal};
 use crate::cli::output::{RunDocument, verdict};
 
-/// Between two looks at the record.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A leader that has not written a status by then is not there.
+/// If no status is written within this time, maint assumes that there is no leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How the watching of a run ended.
+/// Why watching a run ended.
 #[derive(Debug)]
 pub enum WatchEnd {
-    /// The run is over, or held.
+    /// The run finished or is Held.
     Finished(Box<Maintenance>),
-    /// The record is gone.
+    /// The Maintenance was deleted.
     Deleted,
-    /// No leader took the record or the word.
+    /// No leader picked up the run or the command.
     NoLeader,
-    /// Somebody pressed Ctrl-C; the record as it was last seen.
+    /// The user pressed Ctrl-C. Holds the last known Maintenance.
     Interrupted(Option<Box<Maintenance>>),
 }
 
-/// What one look at the record showed.
+/// The result of reading the Maintenance once.
 pub enum PollResult {
-    /// The record.
+    /// The current Maintenance.
     Record(Box<Maintenance>),
-    /// It is gone.
+    /// The Maintenance was deleted.
     Deleted,
-    /// It could not be read; the next look may.
+    /// The read failed. The next poll retries it.
     Failed,
 }
 
-/// Watches one record.
+/// Watches one Maintenance.
 pub struct Watcher<'a> {
     pub session: &'a Session,
     name: String,
@@ -54,21 +53,21 @@ pub struct Watcher<'a> {
     screen: Screen,
     interrupts: Interrupts,
     started: Instant,
-    /// The state from which a person's word was to lead away; none where it is watched from its birth.
+    /// The status fingerprint at the time of the resume command. `None` for a new Maintenance.
     resumed_from: Option<String>,
     last: Option<Box<Maintenance>>,
     last_error: Option<String>,
 }
 
 impl<'a> Watcher<'a> {
-    /// Watches a new record.
+    /// Watches a new Maintenance.
     pub fn for_new(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
         let created = record.metadata.creation_timestamp.as_ref().map(|time| time.0);
         let follow = Follow::from_start(created.unwrap_or_else(|| session.now()));
         Self::new(session, record, follow, interrupts, None)
     }
 
-    /// Watches a held record on from a word that was just said.
+    /// Watches a Held run that was just resumed.
     pub fn for_resumed(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
         let follow = Follow::from_here(record, session.now());
         Self::new(session, record, follow, interrupts, Some(status_fingerprint(record)))
@@ -94,10 +93,10 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Reads the record and tells what is new.
+    /// Reads the Maintenance and prints what changed.
     ///
     /// # Errors
-    /// If stderr is gone.
+    /// If stderr is closed.
     pub async fn poll(&mut self) -> std::io::Result<PollResult> {
         let record = match self.session.records.get(&self.name).await {
             Ok(Some(record)) => Box::new(record),
@@ -105,14 +104,14 @@ impl<'a> Watcher<'a> {
             Err(error) => {
                 let text = error.to_string();
                 if self.last_error.as_ref() != Some(&text) {
-                    self.screen.line(&format!("the record cannot be read, and is tried again: {text}"))?;
+                    self.screen.line(&format!("cannot read the run, retrying: {text}"))?;
                     self.last_error = Some(text);
                 }
                 return Ok(PollResult::Failed);
             }
         };
         if self.last_error.take().is_some() {
-            self.screen.line("the record can be read again")?;
+            self.screen.line("the run is readable again")?;
         }
         let now = self.session.now();
         for line in self.follow.new_lines(&record, now) {
@@ -123,7 +122,7 @@ impl<'a> Watcher<'a> {
         Ok(PollResult::Record(record))
     }
 
-    /// Waits for the next look; false if somebody interrupted.
+    /// Waits for the next poll. Returns false if interrupted.
     pub async fn tick(&mut self) -> bool {
         tokio::select! {
             biased;
@@ -132,7 +131,7 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Waits for something else than the record, such as a command; interrupts are told and change nothing.
+    /// Awaits a future, such as a child process. An interrupt only prints `on_interrupt`.
     pub async fn wait_for<T>(&mut self, future: impl Future<Output = T>, on_interrupt: &str) -> T {
         let mut future = std::pin::pin!(future);
         loop {
@@ -146,20 +145,20 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Tells a line.
+    /// Prints a line to stderr.
     ///
     /// # Errors
-    /// If stderr is gone.
+    /// If stderr is closed.
     pub fn print(&mut self, line: &str) -> std::io::Result<()> {
         self.screen.line(line)
     }
 
-    /// The record as last seen.
+    /// Ends the watch as interrupted, with the last known Maintenance.
     pub fn interrupted(&mut self) -> WatchEnd {
         WatchEnd::Interrupted(self.last.take())
     }
 
-    /// Whether the leader has had its time and did nothing.
+    /// Whether the leader timeout passed without a status change.
     pub fn leader_is_missing(&self, record: &Maintenance) -> bool {
         let waited = self.session.clock.instant().duration_since(self.started);
         waited >= LEADER_TIMEOUT && self.is_untouched(record)
@@ -172,10 +171,10 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Watches to the end. `done` is said in the record as soon as the API takes it.
+    /// Watches until the run ends. Keeps sending `done` until the API accepts it.
     ///
     /// # Errors
-    /// If stderr is gone.
+    /// If stderr is closed.
     pub async fn watch(&mut self, mut done: Option<OperatorCommand>) -> std::io::Result<WatchEnd> {
         loop {
             if let Some(command) = &done
@@ -210,11 +209,11 @@ impl<'a> Watcher<'a> {
         Ok(ended)
     }
 
-    /// Says that the external action is over; whether there is nothing more to say.
+    /// Reports that the external action has finished. Returns false if the write should be retried.
     async fn report_done(&mut self, command: &OperatorCommand) -> std::io::Result<bool> {
         match self.session.requests.send_command(&self.name, Field::ActionDone, command, None).await {
             Ok(()) => Ok(true),
-            // The API server may be just what reboots: it is said again until it is heard.
+            // The API server may be on the rebooting node, so retry until the write succeeds.
             Err(
                 WriteError::Transport(_)
                 | WriteError::TimedOut { .. }
@@ -225,24 +224,24 @@ impl<'a> Watcher<'a> {
             Err(error) => {
                 let name = self.name.clone();
                 self.screen
-                    .line(&format!("could not say that the command is over: {error}; say it: maint done {name}"))?;
+                    .line(&format!("cannot report that the command finished: {error}; run `maint done {name}`"))?;
                 Ok(true)
             }
         }
     }
 }
 
-/// What changes when a leader moves a record.
+/// A value that changes whenever the leader advances the run.
 fn status_fingerprint(record: &Maintenance) -> String {
     let Some(status) = &record.status else { return String::new() };
     let last = status.timeline.last().map(|entry| format!("{} {}", entry.at, entry.message)).unwrap_or_default();
     format!("{} {:?} {last}", status.phase, status.step_started_at)
 }
 
-/// Tells how it ended, cancels what no leader took, and gives the exit code.
+/// Prints the result and returns the exit code. Cancels a run that no leader picked up.
 ///
 /// # Errors
-/// If stdout or stderr is gone.
+/// If stdout or stderr is closed.
 pub async fn conclude(
     session: &Session,
     common: &Common,
@@ -253,7 +252,7 @@ pub async fn conclude(
     match ended {
         WatchEnd::Finished(record) => print_result(session, common, &record),
         WatchEnd::Deleted => {
-            terminal::stderr(&format!("the record {name} is gone: somebody deleted it\n  what helps: maint status\n"))?;
+            terminal::stderr(&format!("the Maintenance {name} was deleted\n  hint: maint status\n"))?;
             Ok(Exit::NeedsAttention)
         }
         WatchEnd::NoLeader => {
@@ -268,7 +267,7 @@ pub async fn conclude(
     }
 }
 
-/// Prints a record's end.
+/// Prints the result of a finished or Held run.
 fn print_result(session: &Session, common: &Common, record: &Maintenance) -> anyhow::Result<Exit> {
     let now: Timestamp = session.now();
     match common.output {
@@ -279,7 +278,7 @@ fn print_result(session: &Session, common: &Common, record: &Maintenance) -> any
     match record.phase() {
         Phase::Succeeded => return Ok(Exit::Success),
         Phase::Held => terminal::stderr(&held_hints(record, &name))?,
-        _ => terminal::stderr(&format!("the whole story: maint show {name}\n"))?,
+        _ => terminal::stderr(&format!("see: maint show {name}\n"))?,
     }
     Ok(Exit::NeedsAttention)
 }
@@ -287,51 +286,52 @@ fn print_result(session: &Session, common: &Common, record: &Maintenance) -> any
 fn held_hints(record: &Maintenance, name: &str) -> String {
     let on_hold = record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold.as_str());
     if on_hold {
-        return format!("look: maint show {name}; go on: maint release {}\n", record.spec.node_name);
+        return format!("see: maint show {name}; continue: maint release {}\n", record.spec.node_name);
     }
-    let resume = if maint_core::plan::can_retry(record) { "retry the action" } else { "go on" };
+    let resume = if maint_core::plan::can_retry(record) { "retry the action" } else { "continue" };
     format!(
-        "look: maint show {name}; {resume}: maint resume {name}; uncordon it unproven and end it: maint cancel {name} --accept\n"
+        "see: maint show {name}; {resume}: maint resume {name}; uncordon without verification: maint cancel \
+         {name} --accept\n"
     )
 }
 
-/// A record that no leader took would start whenever one comes: it is cancelled, and this is said.
+/// Cancels a run that no leader picked up, so that it does not start unexpectedly later. Returns the message to print.
 async fn give_up(session: &Session, name: &str, by: &str) -> String {
     let seconds = LEADER_TIMEOUT.as_secs();
     let record = match session.records.get(name).await {
         Ok(Some(record)) => record,
-        Ok(None) => return format!("no leader took {name} within {seconds} s, and it is gone\n"),
+        Ok(None) => return format!("no leader picked up {name} within {seconds}s, and it has been deleted\n"),
         Err(error) => {
             return format!(
-                "no leader took {name} within {seconds} s, and it could not be cancelled: {error}\n  what helps: maint \
-                 cancel {name}, else it starts when a leader comes\n"
+                "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run \
+                 `maint cancel {name}`, or it will start once a leader is elected\n"
             );
         }
     };
     if record.status.is_some() {
         return format!(
-            "no leader heard it within {seconds} s; the word stays in {name}\n  what helps: maint status\n"
+            "no leader handled the command within {seconds}s; it remains pending in {name}\n  hint: maint status\n"
         );
     }
     match session.requests.send_command(name, Field::Cancel, &session.command(by, &record), None).await {
         Ok(()) => format!(
-            "no leader took {name} within {seconds} s; it is cancelled now, so that no leader starts it later\n  what \
-             helps: maint status shows who leads; is `maint serve` deployed?\n"
+            "no leader picked up {name} within {seconds}s; it was cancelled so that it does not start later\n  \
+             hint: check that `maint serve` is deployed; `maint status` shows the leader\n"
         ),
         Err(error) => format!(
-            "no leader took {name} within {seconds} s, and it could not be cancelled: {error}\n  what helps: maint cancel \
-             {name}, else it starts when a leader comes\n"
+            "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run \
+             `maint cancel {name}`, or it will start once a leader is elected\n"
         ),
     }
 }
 
 fn interrupted(name: &str, record: Option<&Maintenance>) -> String {
     let phase = record.map_or(Phase::Pending, Maintenance::phase);
-    let mut text = format!("\ninterrupted: only the watching ends, the run goes on\n  look: maint show {name}\n");
+    let mut text = format!("\ninterrupted: stopped watching, but the run continues\n  see: maint show {name}\n");
     if is_before_commit(phase) {
-        let _ = writeln!(text, "  call it off: maint cancel {name}");
+        let _ = writeln!(text, "  cancel: maint cancel {name}");
     } else {
-        text.push_str("  it cannot be called off any more: it is committed, and is proven all the same\n");
+        text.push_str("  the run can no longer be cancelled: it is committed, and the node will be verified\n");
     }
     text
 }
@@ -345,18 +345,18 @@ mod tests {
     #[test]
     fn an_interrupt_prints_the_next_steps() {
         let rows = [
-            ("Pending", "call it off: maint cancel n\n"),
-            ("Draining", "call it off: maint cancel n\n"),
-            ("Acting", "call it off: maint cancel n\n"),
-            ("Returning", "it cannot be called off any more"),
-            ("Settling", "it cannot be called off any more"),
+            ("Pending", "cancel: maint cancel n\n"),
+            ("Draining", "cancel: maint cancel n\n"),
+            ("Acting", "cancel: maint cancel n\n"),
+            ("Returning", "the run can no longer be cancelled"),
+            ("Settling", "the run can no longer be cancelled"),
         ];
         for (phase, expected) in rows {
             let mut record = Maintenance::new("n", MaintenanceSpec::default());
             record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
             let text = interrupted("n", Some(&record));
             assert!(
-                text.contains("the run goes on\n  look: maint show n\n") && text.contains(expected),
+                text.contains("the run continues\n  see: maint show n\n") && text.contains(expected),
                 "{phase}: {text}"
             );
         }

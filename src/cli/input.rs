@@ -1,4 +1,4 @@
-//! A live cluster or a dump, for the verbs that only look.
+//! The input of the read-only subcommands: a live cluster or a dump.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -16,38 +16,38 @@ use super::live::Live;
 use super::{Common, time};
 use crate::cli::output::{Clock, Origin};
 
-/// Where to look.
+/// Selects a live cluster or a dump.
 #[derive(Debug, Args)]
 pub struct Input {
-    /// Judge a dump: a file or a folder of `kubectl get KIND -A -o yaml|json` output
+    /// Read a dump instead of the cluster: a file or directory with the output of `kubectl get KIND -A -o yaml|json`
     #[arg(long, value_name = "PATH")]
     from: Option<PathBuf>,
-    /// The dump's clock, such as 2026-01-31T23:59:59Z; else the newest lease renewal in it
+    /// Time of the dump, such as 2026-01-31T23:59:59Z [default: its newest Lease renewal]
     #[arg(long, value_name = "TIME", requires = "from", value_parser = time::parse_timestamp)]
     now: Option<Timestamp>,
-    /// Take the dump for complete: an empty List means none (kubectl writes the same where it was refused), and
-    /// single objects of a kind are all there are
+    /// Treat the dump as complete: an empty List means no objects (kubectl also writes one when access is forbidden),
+    /// and single objects are all objects of their kind
     #[arg(long, requires = "from")]
     complete: bool,
 }
 
-/// What was found.
+/// The gathered facts and their origin.
 pub struct Gathered {
-    /// What is known.
+    /// The facts.
     pub facts: Facts,
-    /// The time that ages are counted to.
+    /// The reference time for ages.
     pub now: Timestamp,
-    /// Where it came from.
+    /// Where the facts came from.
     pub origin: Origin,
 }
 
 impl Input {
-    /// Whether a cluster is asked.
+    /// Whether the input is a live cluster.
     pub const fn is_live(&self) -> bool {
         self.from.is_none()
     }
 
-    /// The same words for another verb, each with a space before it.
+    /// These options as arguments for another subcommand, each with a leading space.
     pub fn arguments(&self) -> String {
         let Some(path) = &self.from else { return String::new() };
         let now = self.now.map_or_else(String::new, |now| format!(" --now {now}"));
@@ -55,11 +55,11 @@ impl Input {
         format!(" --from {}{now}{complete}", quoted(&path.display().to_string()))
     }
 
-    /// Reads what is wanted, from the cluster or the dump; live, if a node is named, of pods its own and of a large
-    /// matrix its row and column.
+    /// Reads the sources from the cluster or the dump. With a live cluster and a `node`, reads only that node's pods,
+    /// and only its row and column of a large matrix.
     ///
     /// # Errors
-    /// If the cluster cannot be asked at all, or the dump cannot be judged.
+    /// If the cluster is unreachable or the dump is invalid.
     pub async fn gather(
         &self,
         common: &Common,
@@ -80,8 +80,8 @@ impl Input {
             (Some(now), _) => (now, Clock::Given),
             (None, Some(renewed)) => (renewed, Clock::NewestLease),
             (None, None) => anyhow::bail!(
-                "{}: no Lease tells when the dump was taken\n  help: add the output of `kubectl get leases -A -o yaml`, or say \
-                 when with --now 2026-01-31T23:59:59Z",
+                "{}: cannot determine the time of the dump, because it has no Lease\n  help: add the output of \
+                 `kubectl get leases -A -o yaml`, or set the time with --now 2026-01-31T23:59:59Z",
                 path.display()
             ),
         };
@@ -92,13 +92,13 @@ impl Input {
     }
 }
 
-/// When a document was made: told, and nothing is decided by it.
-#[expect(clippy::disallowed_methods, reason = "when a document was made is told, nothing is decided by it")]
+/// The current time, for the timestamp of a report. No decision depends on it.
+#[expect(clippy::disallowed_methods, reason = "only the timestamp of a report; no decision depends on it")]
 pub fn machine_clock() -> Timestamp {
     Timestamp::now()
 }
 
-/// A word as a shell takes it.
+/// Quotes an argument for a shell.
 pub fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@+,".contains(c);
     if !word.is_empty() && word.chars().all(plain) {

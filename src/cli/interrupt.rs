@@ -1,20 +1,20 @@
-//! Ctrl-C and SIGTERM: they end the watching, never the run.
+//! Handles Ctrl-C and SIGTERM. They stop watching a run, not the run itself.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Listens for both from its making on, so that none is lost between two looks.
+/// Receives both signals from its creation on, so that none is lost between polls.
 pub struct Interrupts {
     signals: Option<(Signal, Signal)>,
-    /// One that has come already.
+    /// Whether an interrupt is already pending.
     #[cfg(test)]
     pending: bool,
 }
 
 impl Interrupts {
-    /// Begins to listen.
+    /// Starts listening.
     ///
     /// # Errors
-    /// If the system does not let us.
+    /// If the signal handlers cannot be installed.
     pub fn listen() -> std::io::Result<Self> {
         let signals = Some((signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?));
         Ok(Self {
@@ -24,19 +24,19 @@ impl Interrupts {
         })
     }
 
-    /// Hears nothing.
+    /// Never delivers an interrupt.
     #[cfg(test)]
     pub const fn none() -> Self {
         Self { signals: None, pending: false }
     }
 
-    /// Hears one at once, and no other.
+    /// Delivers exactly one interrupt, immediately.
     #[cfg(test)]
     pub const fn one() -> Self {
         Self { signals: None, pending: true }
     }
 
-    /// Waits for one of them.
+    /// Waits for the next interrupt.
     pub async fn next(&mut self) {
         #[cfg(test)]
         if std::mem::take(&mut self.pending) {

@@ -1,4 +1,4 @@
-//! A live cluster for the verbs that read one.
+//! Read access to a live cluster.
 
 use std::sync::Arc;
 
@@ -11,18 +11,18 @@ use maint_engine::runtime::Clock;
 
 use super::terminal;
 
-/// A connected cluster, and the clock that its ages are counted to.
+/// A cluster connection and its clock.
 pub struct Live {
     observer: LiveObserver,
     clock: Clock,
 }
 
 impl Live {
-    /// Connects. The first thing that a verb does with a cluster: what cannot be asked at all is one error here.
+    /// Connects to the cluster. Subcommands do this first, so that an unreachable cluster causes a single error.
     ///
     /// # Errors
-    /// If there is no usable kubeconfig, or the server does not answer, cannot be verified or refuses us. The text
-    /// ends with what helps.
+    /// If there is no usable kubeconfig, or the server does not respond, fails TLS verification or rejects the
+    /// credentials. The message ends with a hint.
     pub async fn connect(options: &AccessOptions, settings: &Settings) -> anyhow::Result<Self> {
         install_crypto_provider();
         let clock = Clock::real();
@@ -31,45 +31,46 @@ impl Live {
         Ok(Self { observer, clock })
     }
 
-    /// Reads what is wanted. What could not be read is failed in the facts, never an error.
+    /// Reads the wanted sources. A source that cannot be read is `Failed` in the facts.
     pub async fn facts(&self, expected: &Wanted) -> Facts {
         observe_when_ready(&self.observer, &self.clock, expected).await
     }
 
-    /// The present time.
+    /// The current time.
     #[must_use]
     pub fn now(&self) -> maint_core::jiff::Timestamp {
         self.clock.now()
     }
 
-    /// The clock that ages are counted to, and that waits.
+    /// The clock for ages and waits.
     #[must_use]
     pub const fn clock(&self) -> &Clock {
         &self.clock
     }
 
-    /// The cluster, for people: context and server.
+    /// The context and server, for messages.
     #[must_use]
     pub fn source(&self) -> String {
         self.observer.source()
     }
 }
 
-/// Reads. Where the probe has to wait before it first asks, this waits with it, and says so.
+/// Reads the wanted sources. If the `pod-log` probe is not ready yet, prints a notice, waits and reads again.
 pub async fn observe_when_ready(observer: &LiveObserver, clock: &Clock, expected: &Wanted) -> Facts {
     let facts = Box::pin(observer.observe(expected)).await;
     let Some(left) = observer.first_probe_in() else { return facts };
     let seconds = left.as_secs() + 1;
-    // The answer is wanted also where nobody listens to the talk.
-    let _ = terminal::stderr(&format!("probe pod-log waits {seconds} s, until no old connection can answer\n"));
+    // Continue even if stderr is closed.
+    let wait = maint_core::text::duration(seconds);
+    let _ = terminal::stderr(&format!("probe pod-log: waiting {wait} for idle connections to close\n"));
     clock.sleep(left).await;
     Box::pin(observer.observe(expected)).await
 }
 
-/// The error that a person sees: what is wrong, then what helps.
+/// A connection error with a hint.
 #[derive(Debug, thiserror::Error)]
-#[error("{cause}\n  what helps: {}", cause.remedy())]
+#[error("{cause}\n  hint: {}", cause.remedy())]
 pub struct ConnectError {
-    /// What is wrong.
+    /// The cause.
     pub cause: ClientError,
 }

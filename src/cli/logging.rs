@@ -1,24 +1,23 @@
-//! Talk of the program itself: to stderr; the service writes JSON lines where nobody looks on, a verb always speaks to
-//! people.
+//! Logging to stderr. The service writes JSON lines unless stderr is a terminal. Other subcommands always write text.
 
 use std::io::IsTerminal as _;
 
 use tracing_subscriber::EnvFilter;
 
-/// Who talks.
+/// Selects the log format and the default level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogProfile {
-    /// A verb.
+    /// An ordinary subcommand.
     Command,
     /// The service.
     Service,
-    /// The service of the demo: what it warns of belongs to the night, and is told with it.
+    /// The demo, which shows the service's warnings in its own output.
     Demo,
-    /// Services of many nights at once: what they say is nobody's news.
+    /// The simulator, which runs many services whose logs would be noise.
     Sim,
 }
 
-/// Starts it. Quiet by default, since the answer of a verb is on stdout: `-v` informs, `-vv` debugs.
+/// Initializes logging. It is quiet by default. `-v` enables info and `-vv` enables debug.
 pub fn init(verbose: u8, profile: LogProfile) {
     let level = match verbose {
         0 if profile == LogProfile::Sim => "off",
@@ -27,14 +26,14 @@ pub fn init(verbose: u8, profile: LogProfile) {
         1 => "info",
         _ => "debug",
     };
-    // The scheduler of ticks tells what it does at info. The client's builder logs whole certificates chains and headers at debug.
+    // tokio-cron-scheduler is noisy at info. The client builder logs certificate chains and headers at debug.
     let filter = EnvFilter::new(format!("{level},kube_client::client::builder=off,tokio_cron_scheduler=warn"));
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(std::io::stderr)
-        // A log that cannot be written (a full disk) is said on stderr otherwise, which panics where that fails, too.
+        // Otherwise a failed log write (full disk) is reported on stderr, which panics if that fails too.
         .log_internal_errors(false);
-    // A second start, as in tests, changes nothing.
+    // Initializing twice, as tests do, has no effect.
     let _ = match (profile == LogProfile::Service, std::io::stderr().is_terminal()) {
         (true, true) => builder.try_init(),
         (true, false) => builder.json().try_init(),

@@ -1,4 +1,5 @@
-//! Asking for a run: what `maint reboot` and `maint run` have in common until the record is there.
+//! The shared part of `maint reboot` and `maint run`: validates the arguments, asks for confirmation and creates the
+//! Maintenance.
 
 use std::io::IsTerminal as _;
 
@@ -9,40 +10,41 @@ use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, QueryOrig
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
 use maint_core::jiff::SignedDuration;
-use maint_core::report::length;
+use maint_core::text::duration;
 use maint_engine::execute::WriteError;
 
 use super::cluster::{Permission, Requester, Session, conflict, explain, name_and_phase, name_of};
 use super::{Failure, terminal, time};
 
-/// Random characters at the end of a record's name.
+/// The number of random characters at the end of a Maintenance name.
 const SUFFIX_LENGTH: usize = 5;
-/// Characters of a node's name that go into a record's: with `maint-` before it and the random end, the action pod's
-/// name stays within the 253 of a DNS subdomain.
+/// How much of the node name goes into a Maintenance name. With the `maint-` prefix and the random suffix, the action
+/// pod's name must fit the 253 characters of a DNS subdomain.
 const MAX_NODE_NAME_LENGTH: usize = 240;
-/// Names tried before giving up: two equal ones in a row do not happen by chance.
+/// How many random names to try. Repeated collisions are not a coincidence.
 const NAME_ATTEMPTS: usize = 3;
-/// Gates that nobody may waive: they guard against a second node down, a lost quorum, and a person's own word.
+/// Gates that cannot be overridden. They enforce halts and holds, and prevent a second unavailable node or a lost
+/// quorum.
 const NOT_OVERRIDABLE: [GateId; 4] = [GateId::Control, GateId::Exclusive, GateId::Target, GateId::ControlPlane];
 
-/// What a person says of a run.
+/// The arguments that describe a manual run.
 #[derive(Debug, Args)]
 pub struct RequestArgs {
-    /// The node
+    /// Name of the node
     node: String,
-    /// Why, for those who read the record
+    /// Reason for the maintenance, stored with the run
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
-    /// Do more than the scope asks: drain
+    /// Use a stronger strategy than the scope requires (drain)
     #[arg(long, value_name = "NAME")]
     strategy: Option<Strategy>,
-    /// Give up if it could not start in this time, such as 30m; else run.start_timeout_seconds
+    /// Cancel the run if it has not started within this time, such as 30m [default: run.start_timeout_seconds]
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
     wait: Option<SignedDuration>,
-    /// Waive a gate, with your reason; may be repeated
+    /// Override a gate and record the reason (repeatable)
     #[arg(long = "override", value_name = "GATE=REASON")]
     overrides: Vec<String>,
-    /// Do not ask; needed where there is no terminal
+    /// Skip the confirmation prompt (required without a terminal)
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -50,10 +52,10 @@ pub struct RequestArgs {
 }
 
 impl RequestArgs {
-    /// The wish, checked as far as that needs no cluster. Without an action the cluster is to be asked for one.
+    /// Builds the spec and validates what needs no cluster. If `action` is `None`, the caller chooses one later.
     ///
     /// # Errors
-    /// Usage: an unknown or forbidden gate, a weaker strategy than the scope's, no way to confirm.
+    /// A usage error for an unknown or non-overridable gate, a strategy weaker than the scope's, or no way to confirm.
     pub fn build_spec(
         &self,
         settings: &Settings,
@@ -64,14 +66,14 @@ impl RequestArgs {
         let by = self.who.name()?;
         if self.strategy == Some(Strategy::CordonOnly) && scope.strategy == Strategy::Drain {
             return Err(Failure::usage(format!(
-                "scope `{}` drains: --strategy may ask for more than the scope, never for less",
+                "scope `{}` requires a drain; --strategy cannot be weaker than the scope's strategy",
                 scope.name
             )));
         }
         let overrides =
             self.overrides.iter().map(|text| parse_override(text, &by, settings)).collect::<Result<_, _>>()?;
         if !self.yes && !can_prompt() {
-            return Err(Failure::usage("nobody can be asked, since this is no terminal: say --yes to mean it"));
+            return Err(Failure::usage("cannot ask for confirmation without a terminal; use --yes to confirm"));
         }
         let timeout = self.wait.map_or(settings.run.start_timeout_seconds, |wait| wait.as_secs());
         Ok(MaintenanceSpec {
@@ -89,17 +91,17 @@ impl RequestArgs {
         })
     }
 
-    /// The node, and its records that are not over: all of them are pending.
+    /// Reads the node and its pending Maintenances.
     ///
     /// # Errors
-    /// If there is no such node, or a run of it is in flight.
+    /// If the node does not exist, or one of its runs is in progress.
     pub async fn load_target(&self, session: &Session) -> anyhow::Result<(Node, Vec<Maintenance>)> {
         let node = session.node(&self.node).await?;
         let active = session.active_of(&self.node).await?;
         if let Some(running) = active.iter().find(|record| record.phase() != Phase::Pending) {
             let name = name_of(running);
             return Err(conflict(format!(
-                "a run of {} is in flight: {}\n  what helps: maint show {name}",
+                "a run on {} is in progress: {}\n  hint: maint show {name}",
                 self.node,
                 name_and_phase(running)
             )));
@@ -107,10 +109,10 @@ impl RequestArgs {
         Ok((node, active))
     }
 
-    /// Asks the person, who is shown which pending records the wish replaces.
+    /// Asks the user to confirm, and lists the pending Maintenances that the request replaces.
     ///
     /// # Errors
-    /// If the person says no.
+    /// If the user declines.
     pub fn confirm_request(
         &self,
         spec: &MaintenanceSpec,
@@ -120,11 +122,10 @@ impl RequestArgs {
         if self.yes { Ok(()) } else { confirm(spec, scope, pending) }
     }
 
-    /// Replaces the pending records of the node and creates this one. What kured asked in one of them is asked in this one
-    /// too.
+    /// Supersedes the node's pending Maintenances and creates the new one. Carries over kured's last query.
     ///
     /// # Errors
-    /// If the API server does not take it.
+    /// If the API server rejects a write.
     pub async fn create(
         &self,
         session: &Session,
@@ -141,28 +142,29 @@ impl RequestArgs {
                 query.map(|query| [(names::ANNOTATION_ASKED.to_owned(), query.to_owned())].into());
             match session.requests.create(&record).await {
                 Ok(record) => return Ok(record),
-                // Somebody has a record of this very name: nothing was written.
+                // The name is taken and nothing was written. Try another name.
                 Err(WriteError::Conflict(_)) => {}
                 Err(error @ (WriteError::TimedOut { .. } | WriteError::Transport(_))) => {
                     return Err(anyhow!(
-                        "{error}\n  what helps: maint show {name} tells whether it was; maint cancel {name} calls it off"
+                        "{error}\n  hint: check with `maint show {name}` whether the run was created; `maint \
+                         cancel {name}` cancels it"
                     ));
                 }
                 Err(error) => return Err(explain(error, Permission::CREATE)),
             }
         }
-        Err(conflict(format!("{NAME_ATTEMPTS} names in a row were taken; try again")))
+        Err(conflict(format!("{NAME_ATTEMPTS} generated names in a row were already taken; try again")))
     }
 }
 
-/// The last question of kured itself for this boot of the node, as a pending wish of it tells; for action kured only.
-/// Where kured asks by itself, a person's run needs no sentinel file.
+/// For action `kured`, returns kured's last query for the node's current boot from a pending request. If kured is
+/// already querying, a manual run needs no sentinel file.
 fn last_kured_query<'a>(spec: &MaintenanceSpec, node: &Node, pending: &'a [Maintenance]) -> Option<&'a str> {
     let requested = pending.iter().filter(|record| is_kured_request(record, node));
     requested.filter(|_| spec.action == Action::Kured).find_map(kured_query_annotation)
 }
 
-/// Whether a record is kured's own wish for this boot of the node.
+/// Whether the Maintenance is kured's reboot request for the node's current boot.
 pub fn is_kured_request(record: &Maintenance, node: &Node) -> bool {
     record.spec.action == Action::Kured
         && record.spec.trigger == Trigger::Unattended
@@ -175,13 +177,13 @@ fn kured_query_annotation(record: &Maintenance) -> Option<&str> {
     LastQuery::parse(text).is_ok_and(|query| query.source == QueryOrigin::Kured).then_some(text)
 }
 
-/// Says in the pending records of the node that this one takes their place.
+/// Marks the node's pending Maintenances as superseded by `name`.
 async fn supersede(session: &Session, active: &[Maintenance], name: &str) -> anyhow::Result<()> {
     for pending in active.iter().filter(|record| record.spec.superseded_by.is_none()) {
         let old = name_of(pending);
         match session.requests.supersede(&old, name).await {
-            Ok(()) => terminal::stderr(&format!("{old} was pending; {name} takes its place\n"))?,
-            // It is gone; or it was said before, by the first of our tries or by somebody else: it ends either way.
+            Ok(()) => terminal::stderr(&format!("{name} replaces the pending run {old}\n"))?,
+            // It was deleted, or already superseded by an earlier attempt or another client.
             Err(WriteError::NotFound(_) | WriteError::Invalid(_)) => {}
             Err(error) => return Err(explain(error, Permission::COMMAND)),
         }
@@ -194,24 +196,24 @@ fn record_name(node: &str, suffix: &str) -> String {
     format!("{}-{suffix}", cut.trim_end_matches(['-', '.']))
 }
 
-/// `GATE=REASON`
+/// Parses `GATE=REASON`.
 fn parse_override(text: &str, by: &str, settings: &Settings) -> Result<Override, Failure> {
     let (gate, reason) = text.split_once('=').unwrap_or((text, ""));
     let id: GateId =
         gate.parse().map_err(|unknown: maint_core::api::UnknownName| Failure::usage(unknown.to_string()))?;
-    // Without any, this may not be the configuration of the service, which alone knows its gates.
+    // If no custom gates are configured, this may not be the service's configuration, so the name cannot be checked.
     let custom: Vec<String> = settings.custom.iter().map(|gate| gate.id.as_str().to_owned()).collect();
     if matches!(id, GateId::Custom(_)) && !custom.is_empty() && !custom.iter().any(|known| known == gate) {
         return Err(Failure::usage(maint_core::api::UnknownName::new("gate", gate, custom).to_string()));
     }
     if NOT_OVERRIDABLE.contains(&id) {
         return Err(Failure::usage(format!(
-            "gate {id} cannot be waived: it guards against a second node down, a lost quorum, or a person's own word\n  \
-             what helps: `maint check NODE --manual` shows what it says; maint explain {id}"
+            "gate {id} cannot be overridden: it protects halts, holds, quorum or the limit on unavailable \
+             nodes\n  hint: run `maint check NODE --manual` or `maint explain {id}` for details"
         )));
     }
     if reason.trim().is_empty() {
-        return Err(Failure::usage(format!("--override {id} needs a reason: --override '{id}=WHY'")));
+        return Err(Failure::usage(format!("--override {id} needs a reason: --override '{id}=REASON'")));
     }
     Ok(Override { gate: id.as_str().to_owned(), reason: reason.trim().to_owned(), by: by.to_owned() })
 }
@@ -220,7 +222,7 @@ fn can_prompt() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Shows what is about to be asked for, and has the person type the node's name.
+/// Shows the request and asks the user to type the node name.
 fn confirm(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> anyhow::Result<()> {
     terminal::stderr(&prompt(spec, scope, pending))?;
     let mut answer = String::new();
@@ -228,12 +230,12 @@ fn confirm(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> an
     if answer.trim() == spec.node_name {
         return Ok(());
     }
-    Err(Failure::usage("that is not the name of the node: nothing was asked for").into())
+    Err(Failure::usage("the name does not match the node; no run was requested").into())
 }
 
 fn prompt(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> String {
     let strategy = spec.strategy.clone().unwrap_or(scope.strategy.into());
-    let reboot_note = if scope.reboots { "its boot ID must change" } else { "it does not reboot" };
+    let reboot_note = if scope.reboots { "its boot ID must change" } else { "no reboot" };
     let mut lines = vec![
         format!("node      {}", spec.node_name),
         format!("scope     {} ({reboot_note})", spec.scope),
@@ -241,16 +243,16 @@ fn prompt(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> Str
         format!("action    {}", spec.action),
     ];
     if let Some(seconds) = spec.start_timeout_seconds {
-        lines.push(format!("gives up  after {} if the gates do not let it start", length(seconds)));
+        lines.push(format!("timeout   {} to start", duration(seconds)));
     }
     for gate_override in &spec.overrides {
-        lines.push(format!("waives    {}: {}", gate_override.gate, gate_override.reason));
+        lines.push(format!("override  {}: {}", gate_override.gate, gate_override.reason));
     }
     for record in pending {
         lines.push(format!("replaces  {}", name_and_phase(record)));
     }
     let list = lines.join("\n  ");
-    format!("To be maintained:\n  {list}\nType the name of the node to go on: ")
+    format!("Maintenance request:\n  {list}\nType the node name to confirm: ")
 }
 
 #[cfg(test)]
@@ -269,9 +271,9 @@ mod tests {
             ("longhorn-volume=x", Err("unknown gate `longhorn-volume`, did you mean `longhorn-volumes`?")),
             ("longhorn-volumes", Err("--override longhorn-volumes needs a reason")),
             ("longhorn-volumes= ", Err("--override longhorn-volumes needs a reason")),
-            ("control=x", Err("gate control cannot be waived")),
-            ("exclusive=x", Err("gate exclusive cannot be waived")),
-            ("control-plane=x", Err("gate control-plane cannot be waived")),
+            ("control=x", Err("gate control cannot be overridden")),
+            ("exclusive=x", Err("gate exclusive cannot be overridden")),
+            ("control-plane=x", Err("gate control-plane cannot be overridden")),
         ];
         for (text, expected) in rows {
             match (parse_override(text, "anna", &settings), expected) {
@@ -307,14 +309,14 @@ mod tests {
         let scope = Scope { name: "reboot".into(), strategy: Strategy::Drain, reboots: true };
         let old = Maintenance::new("worker2-old", MaintenanceSpec::default());
         let expected = "\
-To be maintained:
+Maintenance request:
   node      worker2
   scope     reboot (its boot ID must change)
   strategy  drain
   action    pod
-  gives up  after 00:10:00 if the gates do not let it start
+  timeout   10m to start
   replaces  worker2-old (Pending)
-Type the name of the node to go on: ";
+Type the node name to confirm: ";
         assert_eq!(prompt(&spec, &scope, &[old]), expected);
     }
 }

@@ -1,6 +1,6 @@
-//! `maint sim`: many nights of a cluster in memory, with all that can go wrong. Asks no cluster and changes nothing.
+//! `maint sim`: runs many simulations with injected faults on an in-memory cluster. Needs no cluster.
 //!
-//! A seed is a night, whoever plays it: how many workers there are shows in nothing but the time.
+//! The seed determines a simulation. The number of workers affects only the run time.
 
 mod output;
 mod workers;
@@ -15,45 +15,45 @@ use maint_sim::scenarios::Transport;
 use super::{Common, Exit, Failure, Output, terminal};
 use workers::{Batch, BatchResults};
 
-/// What the exit codes mean here.
+/// Shown below `maint sim --help`.
 const EXITS: &str = "\
 Exit codes of sim:
-  0    no invariant was broken, and every night ended well
-  1    it could not be played
-  5    a night broke an invariant or ended badly; it is told with its seed
-  130  interrupted; what was played so far is told";
+  0    all simulations passed
+  1    the simulations could not be run
+  5    a simulation violated an invariant or ended badly; its seed is printed
+  130  interrupted; the results so far are printed";
 
 /// Arguments of `sim`.
 #[derive(Debug, Args)]
 #[command(after_long_help = EXITS)]
 pub struct Sim {
-    /// Nights, each of the next seed; one alone is told
+    /// Number of simulations, with consecutive seeds; with 1, the timeline is printed
     #[arg(long, value_name = "COUNT", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     nights: u64,
-    /// The first seed
+    /// First seed
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]
     seed: u64,
-    /// Nights at a time; as many as there are cores, unless said
+    /// Number of parallel simulations [default: the number of cores]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Only nights of one family; else the seed draws it
+    /// Simulate only this family [default: chosen by the seed]
     #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Family::ALL.iter().map(|one| one.name())))]
     family: Option<String>,
-    /// Reach the cluster through the real client, HTTP and JSON: slower, and nothing is left out
+    /// Use the real client, HTTP and JSON to reach the simulated cluster (slower, but covers more code)
     #[arg(long)]
     api_shell: bool,
 }
 
 impl Sim {
-    /// Plays them: 0 if no night is bad, 5 if one is.
+    /// Runs the simulations. Exits with 5 if any fails.
     ///
     /// # Errors
-    /// If a runtime cannot be had, or nothing can be written.
+    /// If a runtime cannot be created or the output cannot be written.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
         let last = self.seed.checked_add(self.nights - 1);
         let Some(last) = last else {
-            return Err(Failure::usage("there are not so many seeds from this one on; choose a smaller --seed").into());
+            return Err(Failure::usage("the seed range overflows; use a smaller --seed").into());
         };
         let transport = if self.api_shell { Transport::Api } else { Transport::Typed };
         let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
@@ -81,7 +81,7 @@ fn exit(results: &BatchResults) -> Exit {
     }
 }
 
-/// Plays one night; how long that took the thread that did it.
+/// Runs one simulation and measures its CPU time.
 fn simulate(batch: &Batch, seed: u64) -> std::io::Result<(batch::Outcome, std::time::Duration)> {
     let watch = workers::Stopwatch::start();
     let outcome = batch::simulate(batch.transport, &SimulationCase::within(batch.family, seed), batch.with_timeline)?;

@@ -1,11 +1,11 @@
-//! What the terminal can show, and writing to it.
+//! Terminal capabilities and output.
 
 use std::io::{IsTerminal as _, Write as _};
 
 use super::{Color, Common};
 use crate::cli::output::{Glyphs, Style};
 
-/// Columns of the live line; a longer one would leave pieces of itself behind.
+/// The maximum width of the status line. A line that wraps could not be erased.
 const LIVE_COLUMNS: usize = 79;
 
 /// Writes data to stdout.
@@ -15,17 +15,17 @@ pub fn stdout(text: &str) -> std::io::Result<()> {
     stdout.flush()
 }
 
-/// Writes talk to stderr.
+/// Writes diagnostics to stderr.
 pub fn stderr(text: &str) -> std::io::Result<()> {
     std::io::stderr().lock().write_all(text.as_bytes())
 }
 
-/// Writes a document for programs to stdout.
+/// Writes a JSON document to stdout.
 pub fn json(document: &impl serde::Serialize) -> anyhow::Result<()> {
     Ok(stdout(&format!("{}\n", serde_json::to_string_pretty(document)?))?)
 }
 
-/// Lines on stderr, and a live one below them on a terminal.
+/// Writes lines to stderr and, on a terminal, a status line below them.
 pub struct Screen {
     terminal: bool,
     shown: bool,
@@ -56,13 +56,13 @@ impl Screen {
 }
 
 impl Common {
-    /// How text on stdout is painted.
+    /// The style for text on stdout.
     pub fn style(&self) -> Style {
         let glyphs = if self.ascii || !is_utf8() { Glyphs::Ascii } else { Glyphs::Unicode };
         Style { glyphs, color: self.wants_color(std::io::stdout().is_terminal()) }
     }
 
-    /// Whether talk on stderr is coloured.
+    /// Whether stderr is colored.
     pub fn colors_stderr(&self) -> bool {
         self.wants_color(std::io::stderr().is_terminal())
     }
@@ -79,7 +79,7 @@ impl Common {
     }
 }
 
-/// Whether the locale is one of UTF-8. The first of the three that is set decides (POSIX).
+/// Whether the locale uses UTF-8. The first variable that is set decides (POSIX).
 fn is_utf8() -> bool {
     ["LC_ALL", "LC_CTYPE", "LANG"]
         .iter()

@@ -1,4 +1,4 @@
-//! Conversations with a cluster in memory: what is written, in which order, and which exit code it gives.
+//! Tests subcommands against an in-memory cluster: their writes, the order of the writes, and their exit codes.
 
 mod cluster;
 mod lock;
@@ -18,17 +18,17 @@ fn the_command_line_is_consistent() {
     Cli::command().debug_assert();
 }
 
-/// Runs a verb on a cluster; an error gives its exit code and text.
+/// Runs a subcommand. Returns its exit code and its error message, if any.
 async fn run(cluster: &Cluster, arguments: &[&str]) -> (Exit, String) {
     run_with(cluster, arguments, Interrupts::none()).await
 }
 
-/// The same with what is heard meanwhile.
+/// Like [`run`], with interrupts.
 async fn run_with(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts) -> (Exit, String) {
     run_in(cluster, arguments, interrupts, Settings::default()).await
 }
 
-/// The same with these settings.
+/// Like [`run_with`], with settings.
 async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, settings: Settings) -> (Exit, String) {
     let cli = Cli::try_parse_from([&["maint"], arguments].concat()).expect("usage");
     let session = cluster.session(settings.clone());
@@ -44,7 +44,7 @@ async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, s
         },
         Command::Resume(args) => Box::pin(args.run_in(&session, &cli.common, interrupts)).await,
         Command::Lock(super::lock::Lock::Release(args)) => Box::pin(args.run_in(&session, &cli.common)).await,
-        _ => panic!("not one of these"),
+        _ => panic!("unsupported subcommand"),
     };
     match done {
         Ok(exit) => (exit, String::new()),
@@ -54,7 +54,7 @@ async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, s
 
 const REBOOT: &[&str] = &["reboot", "worker2", "--yes", "--as", "anna", "--action", "pod"];
 
-/// A leader that sets these statuses, one a look, and keeps the last.
+/// A leader that sets the next status at each poll and keeps the last one.
 fn steps(statuses: Vec<Value>) -> impl FnMut(&mut Value, usize) + Send + 'static {
     move |record, poll| record["status"] = statuses[(poll - 1).min(statuses.len() - 1)].clone()
 }
@@ -62,7 +62,7 @@ fn steps(statuses: Vec<Value>) -> impl FnMut(&mut Value, usize) + Send + 'static
 #[tokio::test(start_paused = true)]
 async fn reboot_creates_a_run_and_watches_it() {
     let rows = [
-        ("proven", "Succeeded", "Proven", Exit::Success),
+        ("verified", "Succeeded", "Proven", Exit::Success),
         ("failed", "Failed", "DrainDeadline", Exit::NeedsAttention),
         ("cancelled", "Cancelled", "StartTimeout", Exit::NeedsAttention),
         ("held", "Held", "NodeNotBack", Exit::NeedsAttention),
@@ -101,33 +101,33 @@ async fn reports_obstacles_without_writing() {
             "in flight",
             Cluster::new().record("running", "Draining"),
             Exit::Conflict,
-            "a run of worker2 is in flight: running (Draining)",
+            "a run on worker2 is in progress: running (Draining)",
         ),
-        ("held", Cluster::new().record("held", "Held"), Exit::Conflict, "a run of worker2 is in flight: held (Held)"),
+        ("held", Cluster::new().record("held", "Held"), Exit::Conflict, "a run on worker2 is in progress: held (Held)"),
         (
             "a phase of a later version",
             Cluster::new().record("odd", "Resting"),
             Exit::Conflict,
-            "a run of worker2 is in flight: odd (Held)",
+            "a run on worker2 is in progress: odd (Held)",
         ),
         ("no CRDs", Cluster::new().without_crds(), Exit::Error, "maint crds | kubectl apply -f -"),
         (
             "forbidden",
             Cluster::new().fault(forbidden()),
             Exit::Error,
-            "you lack the right to create maintenances.maint.dev",
+            "you do not have permission to create maintenances.maint.dev",
         ),
         (
             "the nodes are forbidden",
             Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 403, applied: false }),
             Exit::Error,
-            "you lack the right to list nodes",
+            "you do not have permission to list nodes",
         ),
         (
             "the nodes cannot be read",
             Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 500, applied: false }),
             Exit::Unknown,
-            "cannot tell which nodes there are (server)",
+            "cannot list nodes (server)",
         ),
     ];
     for (row, cluster, exit, expected) in rows {
@@ -161,12 +161,12 @@ async fn keeps_watching_through_read_errors() {
     assert_eq!(cluster.writes(), ["POST "]);
 }
 
-/// `maint run` of a command that adds a line to a file and ends with a code; how often it ran.
+/// Runs `maint run` with a command that appends a line to a file and exits with `code`. Also returns how often it ran.
 async fn run_command(cluster: &Cluster, code: u8) -> (Exit, String, usize) {
     run_command_with(cluster, code, Interrupts::none()).await
 }
 
-/// The same with what is heard meanwhile.
+/// Like [`run_command`], with interrupts.
 async fn run_command_with(cluster: &Cluster, code: u8, interrupts: Interrupts) -> (Exit, String, usize) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("ran");
@@ -177,7 +177,7 @@ async fn run_command_with(cluster: &Cluster, code: u8, interrupts: Interrupts) -
     (exit, text, std::fs::read_to_string(file).unwrap_or_default().lines().count())
 }
 
-/// Says go until it is claimed, then goes on to the end once the command is over.
+/// A leader that grants until the action is claimed, and finishes the run once the action is done.
 fn granting_leader(record: &mut Value, _: usize) {
     let spec = &record["spec"];
     record["status"] = match (&spec["claimed"], &spec["actionDone"], &spec["cancel"]) {
@@ -196,13 +196,13 @@ async fn runs_the_command_once_and_reports_its_result() {
     let done = |code, done| Fault { method: "PATCH", part: "actionDone", code, applied: done };
     let claim = |code, done| Fault { code, applied: done, ..CLAIMED };
     let rows: Vec<(&str, Vec<Fault>, u8, Exit, usize)> = vec![
-        ("all well", vec![], 0, Exit::Success, 1),
+        ("success", vec![], 0, Exit::Success, 1),
         ("the command fails", vec![], 3, Exit::NeedsAttention, 1),
-        ("somebody wrote first: judged anew", vec![claim(409, false)], 0, Exit::Success, 1),
-        ("the claim's answer is lost", vec![claim(0, true)], 0, Exit::Success, 1),
+        ("the claim conflicts and is retried", vec![claim(409, false)], 0, Exit::Success, 1),
+        ("the claim's response is lost", vec![claim(0, true)], 0, Exit::Success, 1),
         ("the claim is lost", vec![claim(0, false), claim(500, false)], 0, Exit::Success, 1),
         ("the claim is refused", vec![claim(422, false)], 0, Exit::Error, 0),
-        ("the end is heard at the third try", vec![done(0, false), done(503, false)], 0, Exit::Success, 1),
+        ("done succeeds at the third attempt", vec![done(0, false), done(503, false)], 0, Exit::Success, 1),
     ];
     for (row, faults, code, expected, times) in rows {
         let cluster = faults.into_iter().fold(Cluster::new().leader(granting_leader), Cluster::fault);
@@ -210,7 +210,7 @@ async fn runs_the_command_once_and_reports_its_result() {
         assert_eq!((exit, ran), (expected, times), "{row}: {text}");
         let record = cluster.created(&[]);
         assert_eq!(record["spec"]["commandWaits"], json!(true), "{row}");
-        assert_eq!(record["spec"]["cancel"].is_null(), times == 1, "{row}: else the leader would wait for ever");
+        assert_eq!(record["spec"]["cancel"].is_null(), times == 1, "{row}: an unclaimed run must be cancelled");
         if times == 1 {
             assert_eq!(record["spec"]["actionDone"]["failed"] == json!(true), code != 0, "{row}");
             assert_eq!(record["spec"]["claimed"]["by"], record["spec"]["actionDone"]["by"], "{row}");
@@ -228,7 +228,7 @@ async fn the_first_claim_wins() {
             record["spec"]["claimed"] = json!({"by": "ben", "at": "2026-11-30T01:00:02Z"});
         }
         if polls < 3 {
-            // It changes at every look, so that no compare-and-swap can hit.
+            // The status changes at every poll, so no compare-and-swap can succeed.
             record["status"]["greenSweeps"] = json!(polls);
         }
     });
@@ -250,13 +250,13 @@ async fn never_runs_the_command_without_a_valid_grant() {
             Exit::NeedsAttention,
         ),
         (
-            "the go was over",
+            "the grant expired",
             Cluster::new().leader(move |r, poll| end(poll, r, granted("2026-11-30T01:00:00Z"))),
             Exit::NeedsAttention,
         ),
         ("no leader", Cluster::new(), Exit::TimedOut),
         (
-            "rebooted elsewhere and proven",
+            "rebooted elsewhere and verified",
             Cluster::new().leader(steps(vec![status("Succeeded", "RebootedElsewhere")])),
             Exit::NeedsAttention,
         ),
@@ -268,7 +268,7 @@ async fn never_runs_the_command_without_a_valid_grant() {
     }
     let booted = Cluster::new().leader(move |r, poll| end(poll, r, granted("2026-11-30T02:00:00Z")));
     booted.boot("b2");
-    assert_eq!(run_command(&booted, 0).await.2, 0, "another boot than the go's");
+    assert_eq!(run_command(&booted, 0).await.2, 0, "the grant is for another boot");
     assert!(booted.created(&[])["spec"]["claimed"].is_null());
 }
 
@@ -276,14 +276,14 @@ async fn never_runs_the_command_without_a_valid_grant() {
 async fn an_interrupt_keeps_a_reboot_but_cancels_an_unclaimed_command() {
     let cluster = Cluster::new().leader(steps(vec![status("Draining", "")]));
     assert_eq!(run_with(&cluster, REBOOT, Interrupts::one()).await, (Exit::Interrupted, String::new()));
-    assert_eq!(cluster.writes(), ["POST "], "the run goes on");
+    assert_eq!(cluster.writes(), ["POST "], "the run continues");
 
     let waits = Cluster::new().leader(steps(vec![status("Draining", "")]));
     let (exit, text, ran) = run_command_with(&waits, 0, Interrupts::one()).await;
     assert_eq!((exit, ran), (Exit::Interrupted, 0), "{text}");
     assert!(waits.created(&[])["spec"]["cancel"]["by"].as_str().is_some_and(|by| by.starts_with("anna ")));
 
-    // With the go at the first look the command is claimed before anything is heard; its end is said all the same.
+    // With a grant at the first poll, the action is claimed before the interrupt is seen. Its result is still reported.
     let runs = Cluster::new().leader(granting_leader);
     let (exit, text, ran) = run_command_with(&runs, 0, Interrupts::one()).await;
     assert_eq!((exit, ran), (Exit::Success, 1), "{text}");
@@ -301,21 +301,21 @@ async fn resume_wait_watches_the_run() {
         }
     };
     let rows: Vec<(&str, Cluster, Exit)> = vec![
-        ("proven", Cluster::new().leader(resumes("Proven", "Succeeded")), Exit::Success),
+        ("verified", Cluster::new().leader(resumes("Proven", "Succeeded")), Exit::Success),
         ("held again", Cluster::new().leader(resumes("NotVerified", "Held")), Exit::NeedsAttention),
-        ("nobody hears", Cluster::new(), Exit::TimedOut),
+        ("no leader", Cluster::new(), Exit::TimedOut),
     ];
     for (row, cluster, expected) in rows {
         let cluster = cluster.record("r", "Held");
         assert_eq!(run(&cluster, &["resume", "r", "--wait", "--as", "anna"]).await.0, expected, "{row}");
-        assert_eq!(cluster.writes(), ["PATCH r resume"], "{row}: the word, and nothing else");
+        assert_eq!(cluster.writes(), ["PATCH r resume"], "{row}: only the command is written");
     }
     let moving = Cluster::new().record("r", "Draining");
     let (exit, text) = run(&moving, &["resume", "r"]).await;
-    assert_eq!((exit, text.as_str()), (Exit::Conflict, "the run is Draining: only a held one can be resumed"));
+    assert_eq!((exit, text.as_str()), (Exit::Conflict, "the run is Draining: only a Held run can be resumed"));
     assert!(moving.writes().is_empty());
     let (exit, text) = run(&moving, &["resume", "worker2"]).await;
-    assert_eq!((exit, text.as_str()), (Exit::Usage, "`worker2` is a node; the record of its run is r"));
+    assert_eq!((exit, text.as_str()), (Exit::Usage, "`worker2` is a node; use the name of its run: r"));
     let (exit, text) = run(&moving, &["resume", "rr"]).await;
-    assert_eq!((exit, text.as_str()), (Exit::Usage, "unknown record `rr`, did you mean `r`?; known: r"));
+    assert_eq!((exit, text.as_str()), (Exit::Usage, "unknown run `rr`, did you mean `r`?; known: r"));
 }

@@ -1,33 +1,33 @@
-//! Lengths and instants as people type them: `10m`, `1h30m`, `2d`; `2026-12-05T08:00:00Z`.
+//! Parses durations (`10m`, `1h30m`, `2d`) and timestamps (`2026-12-05T08:00:00Z`) on the command line.
 
 use maint_core::jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
-/// A length of at least a second. Days have 24 hours.
+/// Parses a duration of at least one second. A day has 24 hours.
 ///
 /// # Errors
-/// In words, for clap.
+/// A message for clap.
 pub fn parse_duration(text: &str) -> Result<SignedDuration, String> {
-    let span: Span = text.parse().map_err(|_| "wanted a duration such as 90s, 10m or 1h30m".to_owned())?;
+    let span: Span = text.parse().map_err(|_| "expected a duration such as 90s, 10m or 1h30m".to_owned())?;
     let duration = span
         .to_duration(SpanRelativeTo::days_are_24_hours())
-        .map_err(|_| "wanted a duration in days, hours, minutes or seconds".to_owned())?;
-    if duration < SignedDuration::from_secs(1) { Err("wanted at least 1s".to_owned()) } else { Ok(duration) }
+        .map_err(|_| "expected a duration in days, hours, minutes or seconds".to_owned())?;
+    if duration < SignedDuration::from_secs(1) { Err("expected at least 1s".to_owned()) } else { Ok(duration) }
 }
 
-/// An instant.
+/// Parses a timestamp with a time zone offset.
 ///
 /// # Errors
-/// In words, for clap.
+/// A message for clap.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
-    text.parse().map_err(|_| "wanted a time with its zone, such as 2026-12-05T01:00:00Z".to_owned())
+    text.parse().map_err(|_| "expected a time with a zone, such as 2026-12-05T01:00:00Z".to_owned())
 }
 
-/// The end of something.
+/// The value of `--until`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Until {
-    /// An instant.
+    /// An absolute time.
     At(Timestamp),
-    /// So long from now.
+    /// A duration from now.
     For(SignedDuration),
 }
 
@@ -39,23 +39,25 @@ impl std::str::FromStr for Until {
             return Ok(Self::At(at));
         }
         parse_duration(text).map(Self::For).map_err(|_| {
-            "wanted a time with its zone such as 2026-12-05T08:00:00Z, or a duration such as 8h".to_owned()
+            "expected a time with a zone, such as 2026-12-05T08:00:00Z, or a duration such as 8h".to_owned()
         })
     }
 }
 
 impl Until {
-    /// The instant, in whole seconds.
+    /// Resolves to a timestamp, truncated to seconds.
     ///
     /// # Errors
     /// If it is not in the future.
     pub fn instant(self, now: Timestamp) -> Result<Timestamp, String> {
         let at = match self {
             Self::At(at) => at,
-            Self::For(duration) => now.checked_add(duration).map_err(|_| "--until is too far away".to_owned())?,
+            Self::For(duration) => {
+                now.checked_add(duration).map_err(|_| "--until is too far in the future".to_owned())?
+            }
         };
         if at <= now {
-            return Err(format!("--until {at} is over already: it is {now}"));
+            return Err(format!("--until {at} is not in the future (the current time is {now})"));
         }
         Ok(Timestamp::from_second(at.as_second()).unwrap_or(at))
     }

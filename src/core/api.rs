@@ -1,6 +1,6 @@
-//! Every name that is a contract: gate ids, reasons, sources, annotations, JSON kinds.
+//! The public names of maint: gate IDs, reasons, sources, annotations and JSON kinds.
 //!
-//! Renaming anything here is a breaking change for configuration files, dashboards and scripts.
+//! Changing a serialized name is a breaking change for configuration files, dashboards and scripts.
 
 mod catalog;
 mod crds;

@@ -1,6 +1,6 @@
-//! maint's settings: what a configuration file may say, with the defaults and units of every key.
+//! maint's configuration, with the default and unit of every key.
 //!
-//! `config/maint.toml` shows them all; a test keeps it equal to [`Settings::default`]. Unknown keys are errors.
+//! `config/maint.toml` lists all keys, and a test keeps it equal to [`Settings::default`]. Unknown keys are errors.
 
 mod action;
 mod alerts;
@@ -44,61 +44,61 @@ pub use workloads::{Database, Workloads};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
-    /// Namespace that maint runs in: its Lease and ConfigMaps live there.
+    /// The namespace that maint runs in, which holds its Lease and ConfigMaps.
     pub namespace: String,
-    /// What maint does by itself.
+    /// Whether maint starts unattended runs.
     pub mode: Mode,
-    /// Seconds that one node is expected to take: an unattended run starts only where so much is left of its window.
+    /// Expected duration of one run in seconds. An unattended run starts only if its window has this much time left.
     pub expected_duration_seconds: i64,
-    /// Nodes that unattended runs may begin in one opening of a window.
+    /// Maximum number of nodes that unattended runs start in one window occurrence.
     pub max_nodes_per_window: u32,
-    /// When unattended runs may start; without any they never do.
+    /// When unattended runs can start. Without a window, they never do.
     pub windows: Vec<Window>,
-    /// How much of the cluster may be away at a time.
+    /// Limits on unavailable nodes.
     pub limits: Limits,
-    /// Where DNS runs and how much of it must.
+    /// The location and required availability of cluster DNS.
     pub coredns: CoreDns,
     /// Longhorn.
     pub longhorn: Longhorn,
     /// VolumeAttachments.
     pub attachments: Attachments,
-    /// What gate `workloads` warns of.
+    /// Warnings of the `workloads` gate.
     pub workloads: Workloads,
-    /// Databases beside those of CloudNativePG.
+    /// Databases that CloudNativePG does not manage.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<Database>,
-    /// The network plug-in's agents.
+    /// The network plugin's agents.
     pub network_agent: NetworkAgent,
     /// Flux.
     pub gitops: GitOps,
-    /// Which alerts stop a run.
+    /// Which alerts block a run.
     pub alerts: Alerts,
-    /// Gates beside the built-in ones.
+    /// User-defined gates.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub custom: Vec<custom::CustomGate>,
     /// API servers and etcd.
     pub control_plane: ControlPlane,
-    /// How the matrix is asked.
+    /// How the matrix is probed.
     pub matrix: MatrixSettings,
-    /// Deadlines and paces of a run.
+    /// Timeouts and intervals of a run.
     pub run: RunSettings,
     /// How nodes are drained.
     pub drain: DrainSettings,
-    /// How nodes are made to go down.
+    /// How nodes are rebooted.
     pub action: ActionSettings,
-    /// A pod that proves the returned node.
+    /// A pod that verifies the node after it returns.
     pub canary: Canary,
-    /// kured, the partner that reboots.
+    /// The kured integration.
     pub kured: KuredSettings,
-    /// What the service looks at between runs.
+    /// What the service monitors between runs.
     pub monitor: MonitorSettings,
-    /// The pace of the leader's Lease.
+    /// Leader election timing.
     pub election: Election,
-    /// Who is told.
+    /// Notification receivers.
     pub notify: Notify,
-    /// What a gate's answer is worth, where it differs from the default.
+    /// Gate policies that differ from the default.
     pub gates: BTreeMap<GateId, Policy>,
-    /// Scopes beside the built-in ones, or changes to those.
+    /// Additional scopes, and overrides of built-in scopes.
     pub scopes: BTreeMap<String, ScopeSettings>,
 }
 
@@ -136,15 +136,15 @@ impl Default for Settings {
     }
 }
 
-/// How much of the cluster may be away at a time.
+/// Limits on unavailable nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
     /// A run starts only while fewer other nodes than this are unavailable (NotReady, cordoned, in flight).
     pub max_unavailable: u32,
-    /// Nodes that do not count. Control-plane nodes count all the same.
+    /// Nodes that do not count as unavailable. Control-plane nodes always count.
     pub ignore_nodes: Vec<String>,
-    /// Age in seconds from which a kubelet's Lease counts as not renewed (its own duration is 40).
+    /// Age in seconds at which a kubelet's Lease counts as stale. The Lease's own duration is 40.
     pub node_lease_max_age_seconds: i64,
 }
 
@@ -154,15 +154,15 @@ impl Default for Limits {
     }
 }
 
-/// Where DNS runs and how much of it must.
+/// The location and required availability of cluster DNS.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CoreDns {
     /// Namespace of the DNS Service.
     pub namespace: String,
-    /// Ready endpoints wanted before a node is touched.
+    /// Minimum number of ready endpoints before a node is changed.
     pub min_replicas: u32,
-    /// Different Ready nodes that they must be on.
+    /// Minimum number of distinct Ready nodes that host those endpoints.
     pub min_nodes: u32,
 }
 
@@ -176,11 +176,11 @@ impl Default for CoreDns {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Longhorn {
-    /// Namespace of its objects.
+    /// Namespace of Longhorn's objects.
     pub namespace: String,
-    /// A detached volume whose only copy is on the target: block, warn or allow.
+    /// What to do if a detached volume's only replica is on the target: block, warn or allow.
     pub single_replica: SingleReplica,
-    /// Seconds after which a volume that attaches or detaches counts as stuck.
+    /// Seconds after which an attaching or detaching volume counts as stuck.
     pub transition_stuck_seconds: i64,
 }
 
@@ -194,15 +194,15 @@ impl Default for Longhorn {
     }
 }
 
-/// What to do where a detached volume's only copy is on the target.
+/// What to do if a detached volume's only replica is on the target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SingleReplica {
     /// The run does not start.
     Block,
-    /// It is shown.
+    /// The gate warns.
     Warn,
-    /// It is fine.
+    /// The gate passes.
     Allow,
 }
 
@@ -210,7 +210,8 @@ pub enum SingleReplica {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Attachments {
-    /// Seconds in deletion after which an attachment counts as stuck (the attach-detach controller forces after 360).
+    /// Seconds in deletion after which an attachment counts as stuck. The attach-detach controller forces a detach
+    /// after 360.
     pub stuck_seconds: i64,
 }
 
@@ -220,7 +221,7 @@ impl Default for Attachments {
     }
 }
 
-/// The network plug-in's agents.
+/// The network plugin's agents.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkAgent {
@@ -232,7 +233,7 @@ pub struct NetworkAgent {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct GitOps {
-    /// When gate `gitops` is asked.
+    /// When the `gitops` gate is evaluated.
     pub moments: Vec<Moment>,
 }
 
@@ -246,15 +247,15 @@ impl Default for GitOps {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ControlPlane {
-    /// Let a run start although the remaining etcd voters have no quorum (one or two servers).
+    /// Allows a run even if the remaining etcd voters have no quorum (one or two servers).
     pub allow_quorum_loss: bool,
     /// The nodes that run an etcd member; empty to discover them.
     pub etcd_members: Vec<String>,
-    /// The datastore runs on no node of this cluster.
+    /// The datastore runs outside this cluster.
     pub external_datastore: bool,
-    /// Age in seconds from which an EtcdIsVoter heartbeat proves nothing (k3s writes it at least every 300).
+    /// Age in seconds at which an EtcdIsVoter heartbeat counts as stale. k3s writes it at least every 300.
     pub etcd_heartbeat_max_age_seconds: i64,
-    /// API servers that do not show in node labels, as `name = "host:port"`.
+    /// API servers that node labels do not identify, as `name = "host:port"`.
     pub api_servers: BTreeMap<String, String>,
     /// Port of the API servers that are found by node labels.
     pub api_server_port: u16,

@@ -1,7 +1,7 @@
-//! DNS over a run: the looks of its driver and a watch on the slices, added up to the figures of its record.
+//! Tracks DNS availability during a run, from the reconciler's polls and a watch on the EndpointSlices.
 //!
-//! The figures are evidence and decide nothing. Each second is counted as what it was: watched, only looked at now and
-//! then, or unknown (`runbooks/decisions/0023-dns-figures-and-canary.md`).
+//! The statistics are informational and affect no decision. Each second is counted as watched, polled or unknown
+//! (decision 0023).
 
 mod stats;
 
@@ -16,33 +16,34 @@ use crate::facts::{EndpointSlice, Facts, Item};
 use crate::gates::DnsSnapshot;
 use stats::DnsStats;
 
-/// Slices that are kept of what a watch tells between two looks; DNS has one for each address family and 100 pods.
+/// Maximum number of slices retained from watch events between polls. DNS has one slice per address family and 100
+/// pods.
 const MAX_SLICES: usize = 64;
 
-/// What one leader has seen of DNS in one run.
+/// What one leader has observed of DNS during one run.
 #[derive(Debug, Clone, Default)]
 pub struct DnsTracker {
-    /// None before the first look in flight.
+    /// `None` until the first poll of a run in flight.
     stats: Option<DnsStats>,
-    /// The last look that could be read.
+    /// The last successful poll.
     snapshot: Option<DnsSnapshot>,
-    /// What the watch told since that look began, by name: when, and the slice unless it is gone.
+    /// Watch events since that poll started, by slice name: the time, and the slice unless it was deleted.
     watch_events: BTreeMap<String, (Timestamp, Option<EndpointSlice>)>,
     watching: bool,
-    /// When a look last failed.
+    /// When a poll last failed.
     last_failure: Option<Timestamp>,
 }
 
 impl DnsTracker {
-    /// The figures for the record; none before the first look in flight.
+    /// Returns the statistics for the status, or `None` before the first poll of a run in flight.
     #[must_use]
     pub fn record(&self) -> Option<DnsRecord> {
         self.stats.as_ref().map(DnsStats::record)
     }
 
-    /// Counts a whole look of the leader of `term`. The first one goes on from what the record has.
+    /// Records a full refresh by the leader of `term`. The first one continues from the stored statistics.
     pub fn on_refresh(&mut self, record: &Maintenance, term: i64, facts: &Facts, settings: &Settings, now: Timestamp) {
-        // Until the record has our term the leader before may still add to it.
+        // Until the status has this term, the previous leader can still add to it.
         let current = record.status.as_ref().filter(|status| status.term == term && record.phase().is_in_flight());
         let Some(status) = current else { return };
         let stats = self.stats.get_or_insert_with(|| DnsStats::resume(status.dns.as_ref(), now));
@@ -50,19 +51,20 @@ impl DnsTracker {
             self.last_failure = Some(now);
             return stats.add_sample(None, false, now);
         };
-        // While we could not reach the API, kubelets may not have either: an old Lease is not yet a dead node.
+        // Kubelets might also have lost the API during an outage, so a stale Lease does not yet mean a dead node.
         if snapshot.has_endpoint_on_down_node()
             && self.last_failure.is_some_and(|at| now < after(at, settings.limits.node_lease_max_age_seconds))
         {
             return stats.add_sample(None, false, now);
         }
-        // A list may be older than what the watch told while it was on its way, and is newer than all before.
+        // Watch events that arrived after the list request started can be newer than the list. Earlier ones are
+        // superseded.
         self.watch_events.retain(|_, (at, _)| Some(*at) >= facts.endpoint_slices.at());
         self.snapshot = Some(snapshot);
         self.count(now);
     }
 
-    /// Counts what the watch tells of a slice.
+    /// Records a watch event for a slice.
     pub fn on_watch_event(&mut self, slice: Item<EndpointSlice>, gone: bool, now: Timestamp) {
         match slice {
             Item::Good(slice) if self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.covers(&slice)) => {}
@@ -76,7 +78,8 @@ impl DnsTracker {
         }
     }
 
-    /// The watch ended. `hung`: it was given up for its silence, which therefore did not mean that nothing changed.
+    /// Records the end of the watch. `hung` means that it was abandoned as unresponsive, so changes might have been
+    /// missed.
     pub fn watch_ended(&mut self, hung: bool, now: Timestamp) {
         let was_watching = std::mem::take(&mut self.watching);
         match &mut self.stats {

@@ -1,8 +1,8 @@
-//! What `maint doctor` looks at: not whether a node may be touched now, but whether what maint depends on is set up so
-//! that it works, and what was left behind.
+//! The checks of `maint doctor`. Unlike gates, they check that maint's dependencies are set up correctly and that
+//! nothing was left behind.
 //!
-//! A list of check families, one file each; another one is a row more. Each answers finding by finding, with what to
-//! change. Pure, like the gates.
+//! Checks are grouped into families, one per file, and listed in [`FAMILIES`]. Each family is a pure function that
+//! returns results with remedies.
 
 mod actions;
 mod installation;
@@ -22,31 +22,31 @@ use crate::plan::Preflight;
 
 pub use actions::{DryRun, configured_pods};
 
-/// What a family is given.
+/// The input of a family of checks.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
-    /// What is known.
+    /// The observed cluster state.
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
     /// The dry runs of [`configured_pods`]; empty for a dump.
     pub dry_runs: &'a [(Preflight, DryRun)],
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
 crate::api::names! {
     /// A family of checks.
     FamilyId, "check", {
-        /// What maint itself may read.
+        /// maint's read permissions.
         Permissions = "rights",
         /// Where kured runs.
         Installation = "kured-installation",
-        /// What kured was told.
+        /// kured's flags.
         Settings = "kured-settings",
         /// kured's lock.
         Lock = "kured-lock",
-        /// What was left on nodes.
+        /// Leftovers on nodes.
         Leftovers = "leftovers",
         /// The pods that request or perform a reboot.
         Actions = "actions",
@@ -55,30 +55,30 @@ crate::api::names! {
 
 /// A family of checks.
 pub struct Family {
-    /// Its id.
+    /// The family's ID.
     pub id: FamilyId,
-    /// What it looks at, for people.
+    /// A short description for users.
     pub doc: &'static str,
-    /// What it reads.
+    /// The sources that the checks read.
     pub reads: &'static [SourceId],
-    /// The checks; at least one answer.
+    /// Runs the checks and returns at least one result.
     pub check: fn(&Input<'_>) -> Vec<CheckResult>,
 }
 
-/// All families, in the order of every output.
+/// All families, in output order.
 pub const FAMILIES: &[Family] =
     &[permissions::FAMILY, installation::FAMILY, settings::FAMILY, lock::FAMILY, leftovers::FAMILY, actions::FAMILY];
 
-/// One answer.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckResult {
-    /// How it is.
+    /// The status of the check.
     pub status: Status,
-    /// The reason, where it is not fine and there is a runbook.
+    /// The reason, if the check found a problem that has a runbook.
     pub reason: Option<Reason>,
-    /// A sentence, without a full stop.
+    /// One sentence, without a final period.
     pub message: String,
-    /// What it was seen on.
+    /// Supporting evidence.
     pub evidence: Vec<Evidence>,
     /// What to do: a flag with its value, or a command.
     pub remedy: Vec<String>,
@@ -108,23 +108,23 @@ impl CheckResult {
     }
 }
 
-/// Everything that any family reads.
+/// Returns the sources that any family reads.
 #[must_use]
 pub fn sources() -> BTreeSet<SourceId> {
     FAMILIES.iter().flat_map(|family| family.reads.iter().copied()).collect()
 }
 
-/// Asks all families.
+/// Runs all families.
 #[must_use]
 pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
     FAMILIES.iter().map(|family| (family, (family.check)(input))).collect()
 }
 
-/// The good items of a list; what could not be read becomes answers.
+/// Returns the valid items of a list, and adds a result for anything that could not be read.
 fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckResult>) -> Option<Vec<&'a T>> {
     let failed = |why: String| {
-        CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), format!("{source} could not be read: {why}"))
-            .with(Evidence::new(source.as_str(), "read", "no answer", "a list"))
+        CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), format!("cannot read {source}: {why}"))
+            .with(Evidence::new(source.as_str(), "read", "no response", "a list"))
     };
     match listed {
         Observation::Known { value, .. } => {
@@ -145,17 +145,17 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
             None
         }
         Observation::Absent { .. } => {
-            results.push(failed("the API says that the kind does not exist, and it is built in".to_owned()));
+            results.push(failed("the API server reports that this built-in kind does not exist".to_owned()));
             None
         }
         Observation::NotAsked => {
-            results.push(failed("nothing asked for it".to_owned()));
+            results.push(failed("it was not requested".to_owned()));
             None
         }
     }
 }
 
-/// What several families read, as far as it could be read; what could not is told by each.
+/// The objects that several families read. Each family reports its own read failures.
 struct KuredObjects<'a> {
     daemon_sets: Option<Vec<&'a DaemonSet>>,
     pods: Option<Vec<&'a KuredPod>>,
@@ -173,7 +173,7 @@ impl<'a> KuredObjects<'a> {
     }
 }
 
-/// The records of maint. Without their CRD there are none.
+/// Returns the Maintenances, or an empty list if the CRD is not installed.
 fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'a Maintenance> {
     match &input.facts.maintenances {
         Observation::Absent { .. } => Vec::new(),
@@ -181,7 +181,7 @@ fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'
     }
 }
 
-/// `worker1, worker2, worker3 and 4 more`
+/// Lists the first five names and counts the rest, as in `a, b, c, d, e and 4 more`.
 fn list_names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     const SHOWN: usize = 5;
     let names: Vec<&str> = names.into_iter().collect();

@@ -1,12 +1,11 @@
-//! Draining a node, the pure half: which pods go, in which order, what each budget allows, which evictions are sent
-//! next, and what the API's answers mean.
+//! The pure logic of a drain: which pods are evicted, in which order, and how to handle the API server's responses.
 //!
-//! [`View`] is one look at a node: every pod with what becomes of it. From it come the preview ([`DrainPlan`]) and the
-//! next step ([`next`]), so that what is shown is what is done. Nothing is remembered here but [`Answers`], what the
-//! API said to the evictions of this process; whoever takes over begins without it and asks the budgets anew.
+//! [`DrainView`] classifies the pods of a node. Both the preview ([`DrainPlan`]) and the next step ([`next_step`])
+//! derive from it, so they always agree. The only state is the in-memory [`EvictionHistory`]; a new leader starts
+//! without it and reads the budgets again.
 //!
-//! Budgets are asked before an eviction is sent, in the server's own order (`leave`): what would be refused is not
-//! sent. Whatever could not be read, or is not understood, may not go.
+//! Budgets are checked in the API server's own order before an eviction is sent, so evictions that would be refused are
+//! not sent. A pod is not evicted if its state cannot be read or parsed.
 
 mod budgets;
 mod classify;
@@ -33,7 +32,6 @@ pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult, Po
 pub use history::EvictionHistory;
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
 pub use operator::Operator;
-pub use plan::length;
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
 pub use rules::{Treatment, TreatmentSource};
 pub use triggers::DrainTriggers;

@@ -1,21 +1,21 @@
-//! Who leads: one candidate's part of the election over a Lease, as a pure step function.
+//! Leader election over a Lease, as a pure step function for one candidate.
 //!
-//! The semantics are client-go's (`tools/leaderelection`): a Lease may be taken when it was *seen* unchanged for its
-//! whole duration on the local monotonic clock (no remote time stamp is ever compared), every write names the version
-//! it replaces, a lost race means to look again, an empty holder is free at once. It is stricter where client-go
-//! leaves a gap:
+//! The semantics follow client-go's `tools/leaderelection`. A Lease can be taken once it has been *observed* unchanged
+//! for its full duration on the local monotonic clock, or immediately if its holder is empty. Remote timestamps are
+//! never compared. Every write is conditional on the version it replaces, and a conflict leads to a new read. These
+//! rules are stricter than client-go's:
 //!
-//! - The leader's validity counts from before the request of its last good renewal was sent, so an answer slower than
-//!   the Lease never makes two leaders (kubernetes#44887).
-//! - Creating a Lease that is not there begins no tenure: somebody may have deleted it under a leader that still works.
-//!   The new Lease is a claim, which its creator too may take only after it was seen unchanged for its duration. Seeing
-//!   no Lease for so long would not do: one can be created and deleted between two looks.
-//! - Each tenure has a higher term than any seen before, in the Lease or in records ([`EventKind::KnownTerm`]): a Lease
-//!   that was deleted starts no second term 1.
-//! - A leader that lost is over: its process must end.
+//! - Leadership is valid from the time the last successful renewal was sent, so a slow response cannot cause two
+//!   leaders (kubernetes#44887).
+//! - Creating a missing Lease does not start leadership, because it might have been deleted under an active leader. The
+//!   new Lease is only a claim, and its creator must also observe it unchanged for its duration. Observing its absence
+//!   is not enough, because a Lease can be created and deleted between two reads.
+//! - Each term is higher than any seen in the Lease or in stored objects ([`EventKind::KnownTerm`]), so deleting the
+//!   Lease does not reset the term.
+//! - A leader that loses the Lease must exit.
 //!
-//! One request is in flight at a time. Times are durations of the candidate's monotonic clock since an origin of its
-//! own; wall time is only written down for people.
+//! One request is in flight at a time. Times are durations on the candidate's monotonic clock. Wall-clock time is
+//! written only for display.
 
 mod availability;
 mod lease;
@@ -32,12 +32,12 @@ use jiff::Timestamp;
 pub use availability::{Availability, Outage};
 pub use lease::{InvalidTiming, LeaseRecord, LeaseTiming, ObservedLease, Term, Version};
 
-/// What happened.
+/// An input to the state machine.
 #[derive(Debug, Clone)]
 pub struct Event {
-    /// When, on the candidate's monotonic clock.
+    /// The time on the candidate's monotonic clock.
     pub at: Duration,
-    /// When, for people.
+    /// The wall-clock time, for display only.
     pub wall: Timestamp,
     /// What.
     pub kind: EventKind,
@@ -46,117 +46,117 @@ pub struct Event {
 /// What happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EventKind {
-    /// It is time to look again, or the leader's validity ended.
+    /// A retry is due, or the leader's validity has ended.
     Wake,
-    /// The answer to the one request in flight.
+    /// The response to the request in flight.
     Response(LeaseResponse),
-    /// While true, the candidate takes only a Lease that nobody renewed for its whole duration, not a released one.
+    /// While true, the candidate ignores a released Lease until it has been unchanged for its full duration.
     Abstain(bool),
-    /// A term seen elsewhere, as in records: the next tenure must have a higher one.
+    /// A term found outside the Lease, such as in a Maintenance. The next term must be higher.
     KnownTerm(Term),
-    /// All guarded work has stopped: the Lease is to be given up.
+    /// All guarded work has stopped, so the Lease can be released.
     Release,
 }
 
-/// An answer of the API.
+/// The API server's response to a Lease request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LeaseResponse {
-    /// The Lease as it was read or written.
+    /// The Lease that was read or written.
     Lease(ObservedLease),
-    /// There is none.
+    /// The Lease does not exist.
     NotFound,
     /// Another write came first (409).
     Conflict,
-    /// Anything else. Whether a write took place is not known.
+    /// Any other failure. A write might have succeeded.
     Failed(String),
 }
 
 /// A request to the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// A read of the most recent state.
+    /// Reads the latest state.
     Get,
     /// Creates the Lease.
     Create(LeaseRecord),
-    /// Replaces the Lease, if it is still that version.
+    /// Replaces the Lease if it still has this version.
     Update(LeaseRecord, Version),
 }
 
-/// What is to be done.
+/// An output of the state machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Send it; no answer within the limit is [`Answer::Failed`].
+    /// Send a request. A timeout is reported as [`LeaseResponse::Failed`].
     Send {
         /// The request.
         request: Request,
-        /// How long it may take.
+        /// The request timeout.
         limit: Duration,
     },
-    /// Send [`EventKind::Wake`] then, or later by up to so many percent of the time until then.
+    /// Deliver [`EventKind::Wake`] at the given time.
     WakeAt {
-        /// When.
+        /// The earliest time.
         at: Duration,
-        /// The jitter.
+        /// The maximum additional delay, as a percentage of the wait.
         jitter_percent: u32,
     },
-    /// We lead. Guarded work may begin.
+    /// This candidate is the leader and can start guarded work.
     Lead {
-        /// The fencing number.
+        /// The fencing token.
         term: Term,
-        /// The tenure ends by itself then.
+        /// When leadership expires unless it is renewed.
         valid_until: Duration,
     },
-    /// The tenure goes on.
+    /// Leadership was renewed.
     Renewed {
-        /// The tenure ends by itself then.
+        /// When leadership expires unless it is renewed again.
         valid_until: Duration,
     },
-    /// Another candidate leads, or nobody.
+    /// This candidate is not the leader.
     Follow {
-        /// Who leads; none if the Lease is free or absent.
+        /// The leader, or `None` if the Lease is free or absent.
         holder: Option<String>,
     },
-    /// Nothing has been read for a whole duration of the Lease.
+    /// No read has succeeded for a full Lease duration.
     Unknown,
-    /// The tenure is over: guarded work must stop at once, and the process must end.
+    /// Leadership is lost. Guarded work must stop immediately, and the process must exit.
     Lost(Lost),
-    /// Nothing of ours is held any more. If unconfirmed, the Lease runs out by itself.
+    /// The Lease is released. If that is unconfirmed, the Lease expires by itself.
     Released {
-        /// The API said so.
+        /// Whether the API server confirmed the release.
         confirmed: bool,
     },
 }
 
-/// Why a tenure ended.
+/// Why leadership was lost.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Lost {
-    /// It could not be renewed in time.
-    #[error("the Lease could not be renewed for {} s", .0.as_secs())]
+    /// The Lease could not be renewed in time.
+    #[error("the Lease could not be renewed for {}", crate::text::duration(.0.as_secs()))]
     NotRenewed(Duration),
-    /// Another candidate has it, or somebody took our name out.
-    #[error("the Lease is held by {}", if .0.is_empty() { "nobody" } else { .0 })]
+    /// Another candidate holds the Lease, or its holder was cleared.
+    #[error("the Lease {}{}", if .0.is_empty() { "has no holder" } else { "is held by " }, .0)]
     Taken(String),
-    /// Our name is in it with another term.
-    #[error("leaseTransitions of the Lease was changed from {ours} to {found}")]
+    /// The Lease still names this candidate, but with a different term.
+    #[error("the Lease's leaseTransitions changed from {ours} to {found}")]
     TermChanged {
-        /// Ours.
+        /// This leader's term.
         ours: Term,
-        /// What is there.
+        /// The term in the Lease.
         found: Term,
     },
-    /// Somebody deleted it.
+    /// The Lease was deleted.
     #[error("the Lease was deleted")]
     Deleted,
 }
 
-/// How long one request may take at most: a server that hangs must leave time to ask another one.
+/// The timeout of one request. It leaves time to try another API server if one hangs.
 pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(5);
-/// How much later than planned a waiting candidate may look, so that several do not come at once.
+/// The jitter of a standby's polls, which keeps candidates from polling at the same time.
 pub const JITTER_PERCENT: u32 = 20;
-/// How often giving the Lease up is tried.
+/// The number of attempts to release the Lease.
 const RELEASE_ATTEMPTS: u32 = 2;
 
-/// What one candidate knows.
+/// The state of one candidate.
 #[derive(Debug, Clone)]
 pub struct State {
     identity: String,
@@ -165,9 +165,9 @@ pub struct State {
     in_flight: Option<InFlight>,
     tenure: Option<Tenure>,
     abstains: bool,
-    /// The version in `observed` may be outdated by a write of ours whose answer was lost.
+    /// `observed` might be outdated, because the response to a write was lost.
     must_observe: bool,
-    /// Attempts to give the Lease up, while that is wanted.
+    /// The number of release attempts, while a release is in progress.
     release_attempts: Option<u32>,
     known_term: Term,
     last_read: Duration,
@@ -176,9 +176,9 @@ pub struct State {
 
 #[derive(Debug, Clone)]
 struct LastObservation {
-    /// None: seen absent.
+    /// `None` if the Lease was absent.
     lease: Option<ObservedLease>,
-    /// When this version was seen first.
+    /// When this version was first observed.
     since: Duration,
 }
 
@@ -186,7 +186,7 @@ struct LastObservation {
 struct InFlight {
     request: Request,
     sent: Duration,
-    /// The term that it asks for, if it is to begin a tenure.
+    /// The requested term, if the request acquires the Lease.
     acquires: Option<Term>,
     releases: bool,
 }
@@ -199,8 +199,8 @@ struct Tenure {
 }
 
 impl State {
-    /// A candidate that knows nothing yet. The identity must be this process's alone: its own earlier Lease, seen by a
-    /// restarted process, is somebody else's.
+    /// Creates a candidate. The identity must be unique to this process, so that a restarted process treats its earlier
+    /// Lease as another holder's.
     #[must_use]
     pub fn new(identity: impl Into<String>, limits: LeaseTiming) -> Self {
         Self {
@@ -218,20 +218,20 @@ impl State {
         }
     }
 
-    /// The instant at which a tenure ends by itself; a wake-up is due then.
+    /// Returns when leadership expires unless it is renewed. A wake-up is due then.
     #[must_use]
     pub fn valid_until(&self) -> Option<Duration> {
         self.tenure.map(|tenure| tenure.valid_until)
     }
 
-    /// The tenure was lost: nothing more will be done.
+    /// Whether leadership was lost. The state machine then ignores all events.
     #[must_use]
     pub const fn is_lost(&self) -> bool {
         self.lost
     }
 }
 
-/// One step: what is known afterwards, and what is to be done, in this order.
+/// Handles one event, and returns the new state and the actions to perform in order.
 #[must_use]
 pub fn step(mut state: State, event: Event) -> (State, Vec<Action>) {
     let Event { at, wall, kind } = event;
@@ -241,7 +241,7 @@ pub fn step(mut state: State, event: Event) -> (State, Vec<Action>) {
 
 impl State {
     fn handle(&mut self, at: Duration, wall: Timestamp, kind: EventKind) -> Vec<Action> {
-        // Before anything else, also before a late good answer: work that was guarded has been told to stop by now.
+        // Check expiry first, even before a late successful response: guarded work has already been stopped.
         if self.valid_until().is_some_and(|until| at >= until) {
             return self.expire(at);
         }
@@ -278,14 +278,14 @@ impl State {
     fn lose(&mut self, why: Lost) -> Vec<Action> {
         self.tenure = None;
         self.lost = true;
-        // A wanted release has nothing left to give up; its work has stopped before.
+        // A pending release has nothing left to release, and its work has already stopped.
         if self.release_attempts.take().is_some() {
             return vec![Action::Released { confirmed: false }, Action::Lost(why)];
         }
         vec![Action::Lost(why)]
     }
 
-    /// The next request of a candidate that waits or renews.
+    /// Sends the next poll or renewal.
     fn attempt(&mut self, at: Duration, wall: Timestamp) -> Vec<Action> {
         match (self.tenure, self.observed_lease()) {
             (Some(tenure), Some(lease)) if !self.must_observe => self.renew_or_release(at, wall, tenure, lease),
@@ -293,7 +293,7 @@ impl State {
         }
     }
 
-    /// Renews, or gives up if that is wanted.
+    /// Renews the Lease, or releases it if a release is pending.
     fn renew_or_release(&mut self, at: Duration, wall: Timestamp, tenure: Tenure, lease: ObservedLease) -> Vec<Action> {
         let releases = self.release_attempts.is_some();
         if let Some(attempts) = &mut self.release_attempts {
@@ -310,7 +310,7 @@ impl State {
         vec![self.send(at, InFlight { request, sent: at, acquires: None, releases })]
     }
 
-    /// Begins a tenure with a Lease that may be taken, or claims one that is not there.
+    /// Acquires an available Lease, or claims a missing one.
     fn acquire(&mut self, at: Duration, wall: Timestamp, lease: Option<ObservedLease>) -> Vec<Action> {
         let record = LeaseRecord {
             holder: self.identity.clone(),
@@ -327,7 +327,7 @@ impl State {
         vec![self.send(at, InFlight { request, sent: at, acquires, releases: false })]
     }
 
-    /// Gives the Lease up, or says that there is nothing to give up.
+    /// Releases the Lease, or reports that there is nothing to release.
     fn release(&mut self, at: Duration, wall: Timestamp) -> Vec<Action> {
         match self.tenure {
             None => self.finish_release(at, true),
@@ -338,7 +338,7 @@ impl State {
         }
     }
 
-    /// After giving up: the candidate waits like any other.
+    /// Completes a release. The candidate then polls like any standby.
     fn finish_release(&mut self, at: Duration, confirmed: bool) -> Vec<Action> {
         self.tenure = None;
         self.release_attempts = None;

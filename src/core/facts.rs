@@ -1,8 +1,8 @@
-//! What is known of the cluster, in own lean types with just the fields that gates read.
+//! The observed cluster state, in small types with only the fields that gates read.
 //!
-//! *Absent* (the API says that the kind is not there), *failed* (it could not be read) and *not asked* (this input
-//! cannot answer) are told apart from the reader up, and one bad item neither hides a list nor counts as fine.
-//! One file per kind: its type, how it is decoded, and its row of [`SOURCES`].
+//! A source can be *absent* (the API does not serve the kind), *failed* (it could not be read) or *not asked* (it was
+//! not requested, or the input cannot provide it). A malformed item neither hides the rest of its list nor counts as
+//! healthy. Each kind has one file with its type, its decoder and its entry in [`SOURCES`].
 
 mod alert;
 pub mod backup;
@@ -78,20 +78,20 @@ use crate::matrix::{ApiServer, Matrix};
 
 macro_rules! declare_facts {
     ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $spec:ident, $live:ident, $dump:ident;)*) => {
-        /// Every source that is listed, in the order of every output.
+        /// All listed sources, in output order.
         pub const SOURCES: &[SourceSpec] = &[$(<$type>::$spec,)*];
 
-        /// One view of the cluster: what each source said, and when.
+        /// A snapshot of the cluster: the result and observation time of each source.
         #[derive(Debug, Clone, Default)]
         pub struct Facts {
             $($(#[$doc])* pub $field: Listed<$type>,)*
-            /// The expected API servers and what each answered to `/readyz`.
+            /// The expected API servers and their responses to `/readyz`.
             pub api_servers: Observation<Vec<ApiServer>>,
             /// The last sweep of the matrix.
             pub matrix: Observation<Matrix>,
-            /// The alerts that fire, where the settings say whom to ask.
+            /// Firing alerts, if an alert source is configured.
             pub alerts: Listed<Alert>,
-            /// What the questions of custom gates were answered with.
+            /// The results of the custom gates.
             pub custom: custom::CustomResults,
         }
 
@@ -101,9 +101,10 @@ macro_rules! declare_facts {
                 $(visitor.visit(&<$type>::$spec, LiveRead::$live, &mut self.$field);)*
             }
 
-            /// Fills every list that `check` reads; `target_pods` with those of all nodes. What only a run asks (`action_pods`,
-            /// `canary_pods`, `unscheduled_pods`, `own_pods`, `workload_pods`) and what only a live cluster answers
-            /// (`api_servers`, `matrix`, `alerts`) is left as it is.
+            /// Fills every list that `check` reads. `target_pods` gets the pods of all nodes.
+            ///
+            /// Sources that only a run reads (`action_pods`, `canary_pods`, `unscheduled_pods`, `own_pods`,
+            /// `workload_pods`) and live-only sources (`api_servers`, `matrix`, `alerts`) are left unchanged.
             pub fn fill(&mut self, from: &mut impl ListSource) {
                 $(match InDump::$dump {
                     InDump::Required => self.$field = from.list(&<$type>::$spec),
@@ -122,9 +123,9 @@ pub trait ListVisitor<'a> {
     fn visit<S: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, listed: &'a mut Listed<S>);
 }
 
-/// Something that can list a source without waiting: a dump, a world in memory.
+/// Lists sources synchronously, for example from a dump or an in-memory cluster.
 pub trait ListSource {
-    /// The items of one row, or why there are none. One kind may have several rows, see [`SourceSpec`].
+    /// Lists the items of one source. A kind can have several sources, see [`SourceSpec`].
     fn list<S: Source>(&mut self, spec: &SourceSpec) -> Listed<S>;
 
     /// Lists a source that is [`InDump::Optional`].

@@ -1,8 +1,7 @@
-//! The gates: named preconditions, each a pure function from facts to one finding.
+//! Gates are named preconditions. Each is a pure function from facts to one finding.
 //!
-//! One file per gate; [`GATES`] is the only registry, and its order is the order of every output. All gates of a
-//! moment are always evaluated, so that a person sees everything at once. To add a gate, write its
-//! module, declare it here, and add its row and its reasons to `api/catalog.rs`.
+//! maint evaluates all gates of a moment in the order of [`GATES`], so the user sees every problem at once. To add a
+//! gate, write its module, declare it here, and add its row and its reasons to `api/catalog.rs`.
 
 mod alerts;
 mod attachments;
@@ -56,19 +55,19 @@ pub(crate) use support::{clocks, nodes, reading};
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;
 
-/// One row of the gate table.
+/// The definition of a gate.
 pub struct GateSpec {
-    /// Its id.
+    /// The gate ID.
     pub id: GateId,
-    /// When it is asked.
+    /// The moments at which the gate is evaluated.
     pub moments: &'static [Moment],
-    /// What it reads: rights and reads follow from it.
+    /// The sources that the gate reads. RBAC rules and API reads are derived from them.
     pub reads: &'static [SourceId],
-    /// The reasons that it can give besides the common ones (see [`COMMON_REASONS`]).
+    /// The reasons that the gate can report in addition to [`COMMON_REASONS`].
     pub reasons: &'static [Reason],
-    /// What its answer is worth where the configuration says nothing.
+    /// The policy that applies unless the configuration sets one.
     pub default_policy: Policy,
-    /// One line for people: what it asks.
+    /// A one-line description of what the gate checks.
     pub doc: &'static str,
     /// The check.
     pub check: fn(&GateInput<'_>) -> Finding,
@@ -103,16 +102,16 @@ enum Batch {
 
 macro_rules! declare_gates {
     ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident;)*) => {
-        /// All gates, in the order of every output.
+        /// All gates, in output order.
         pub const GATES: &[GateSpec] = &[$($module::GATE,)*];
     };
 }
 gate_table!(declare_gates);
 
-/// The target of gates that ask about no node in particular. No Node can have this name.
+/// The placeholder target for gates that run without a node. It is not a valid Node name.
 pub(crate) const NO_NODE: &str = "no node";
 
-/// Reasons that any gate can give.
+/// Reasons that any gate can report.
 pub const COMMON_REASONS: &[Reason] = &[
     Reason::Passed,
     Reason::NotInstalled,
@@ -122,50 +121,50 @@ pub const COMMON_REASONS: &[Reason] = &[
     Reason::ObservationStale,
 ];
 
-/// What a gate is given. It sees nothing else: no clock, no cluster.
+/// The complete input of a gate. A gate has no access to the clock or the cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct GateInput<'a> {
-    /// What is known.
+    /// The observed state of the cluster.
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
     /// The node to be maintained.
     pub target: &'a str,
-    /// Why.
+    /// The kind of maintenance.
     pub scope: &'a Scope,
-    /// What follows for pods: the scope's strategy, or a stronger one that a person chose.
+    /// How pods are handled: the scope's strategy, or a stronger one that the user chose.
     pub strategy: Strategy,
-    /// When in the run.
+    /// The current moment of the run.
     pub moment: Moment,
-    /// Who asks.
+    /// What triggered the evaluation.
     pub trigger: Trigger,
-    /// The run, where there is one.
+    /// The run, if there is one.
     pub run: Option<&'a RunContext>,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What gates know of the run that asks.
+/// The state of the run that is visible to gates.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RunContext {
-    /// uid of the record.
+    /// The UID of the Maintenance.
     pub maintenance_uid: String,
     /// The leader's term.
     pub term: i64,
-    /// Who makes the node go down; none where the record says something that is no action.
+    /// The action that takes the node down. `None` if the Maintenance has an invalid action.
     pub action: Option<Action>,
-    /// Boot ID that the act is to replace.
+    /// The boot ID before the reboot.
     pub boot_id_before: Option<String>,
     /// IP addresses that the node had at the start.
     pub addresses_before: Vec<String>,
-    /// The node was cordoned by somebody else when a manual run began.
+    /// Whether the node was already cordoned when a manual run started.
     pub was_unschedulable: bool,
     /// When the node came back, once it has.
     pub returned_at: Option<Timestamp>,
-    /// Whether the pod of the leader that drives the run is on the target and no other replica can take over; none
-    /// where nothing asked. The driver supplies it: it knows its own pod and the standbys, no fact does.
+    /// Whether the leader's pod is on the target and no other replica can take over. `None` if this was not checked.
+    /// The reconciler sets it, because no fact covers its own pod and the standbys.
     pub leader_on_target: Option<bool>,
-    /// The hard stop of the window that an unattended run began in; none for a person's run.
+    /// The hard stop of the window in which an unattended run started. `None` for a manual run.
     pub hard_stop: Option<HardStop>,
     /// `namespace/name` of the DaemonSets that had a Ready pod on the target at the start.
     pub daemon_sets: Vec<String>,
@@ -173,41 +172,42 @@ pub struct RunContext {
     pub static_pods: Vec<String>,
     /// The workloads that must recover.
     pub workloads: Vec<WorkloadRecord>,
-    /// What was already failing at the start or waived by a person, so that verify and settle only ask for no worse.
+    /// The findings that were failing or overridden at the start. Verify and settle only require that they are no
+    /// worse.
     pub baseline: Vec<Finding>,
 }
 
-/// Until when an unattended run may take its node away, frozen when it began.
+/// The deadline for an unattended run to take its node down. It is fixed when the run starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HardStop {
-    /// Id of the opening that the run began in.
+    /// The ID of the window occurrence in which the run started.
     pub occurrence: String,
-    /// The instant; none where the record has one that cannot be read: then it has passed.
+    /// The deadline. `None` if the stored value is invalid, which counts as expired.
     pub at: Option<Timestamp>,
 }
 
 impl GateSpec {
-    /// What its answer is worth under these settings.
+    /// The gate's effective policy under these settings.
     #[must_use]
     pub fn policy(&self, settings: &Settings) -> Policy {
         settings.gates.get(&self.id).copied().unwrap_or(self.default_policy)
     }
 
-    /// Whether it is asked at a moment under these settings: at those of its row, and of the gates whose moments are
-    /// configured at those of the configuration.
+    /// Whether the gate is evaluated at this moment. For `gitops` and `alerts`, the configuration must also list the
+    /// moment.
     #[must_use]
     pub fn applies_at(&self, moment: Moment, settings: &Settings) -> bool {
         self.moments.contains(&moment) && (self.options.configured_moments)(settings).contains(&moment)
     }
 
-    /// What it reads at a moment: what serves one moment only is not read at the others.
+    /// The sources that the gate needs at this moment.
     pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
         let unneeded = (self.options.unused_at)(moment);
         self.reads.iter().copied().filter(move |source| !unneeded.contains(source))
     }
 
-    /// Asks it, for what its policy makes of the answer: none with policy `off`; with policy `warn` a block or unknown
-    /// becomes a warning that says so.
+    /// Evaluates the gate and applies its policy. Returns `None` for policy `off`. Policy `warn` turns a block or an
+    /// unknown into a warning.
     #[must_use]
     pub fn evaluate(&self, input: &GateInput<'_>) -> Option<Finding> {
         (self.policy(input.settings) != Policy::Off).then(|| self.apply_policy(input.settings, (self.check)(input)))
@@ -221,15 +221,15 @@ impl GateSpec {
     }
 }
 
-/// The row of a gate.
+/// Returns the definition of a gate.
 ///
-/// Every [`GateId`] has one; a test proves it.
+/// A test ensures that every built-in [`GateId`] has one.
 #[must_use]
 pub fn spec_of(id: GateId) -> Option<&'static GateSpec> {
     GATES.iter().find(|gate| gate.id == id)
 }
 
-/// Asks every gate of the moment, in table order (see [`GateSpec::ask`]), then the custom ones.
+/// Evaluates the built-in gates of the moment in table order (see [`GateSpec::evaluate`]), then the custom gates.
 #[must_use]
 pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
     let custom = input.settings.custom_at(input.moment).map(|gate| custom::evaluate_gate(gate, input));
@@ -241,7 +241,7 @@ pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
         .collect()
 }
 
-/// What must be read to ask every gate of a moment that is not switched off.
+/// The sources that the enabled gates of a moment need.
 #[must_use]
 pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
     GATES

@@ -1,5 +1,5 @@
-//! What maint knows of kured: its version and flags as it reads them itself, its window, where its lock is, the lock's
-//! two formats, how maint holds it, what kured hears when it asks, and what comes of its question.
+//! Integration with kured: its version, flags and window, the location and formats of its lock, how maint holds that
+//! lock, and how maint responds to kured's queries.
 
 pub mod alerts;
 mod command_line;

@@ -1,10 +1,10 @@
-//! The pure part of maint: what is known, what the gates say of it, what is done next, and how it is told.
+//! The pure core of maint: facts, gates, planning and reporting.
 //!
-//! Nothing here reads a clock, a file or the network: time is an argument, and facts come in as values. The
-//! dependency list of this package is the wall: it has neither a runtime nor a client.
+//! This crate reads no clock, file or network, and depends on no async runtime or client. Time and facts are passed in
+//! as values.
 //!
-//! Data flows `facts -> gates -> plan -> report`; `api` holds every name that is a contract with the outside;
-//! `state` is what the leader remembers in the cluster, `monitor` what it looks at between runs.
+//! Data flows `facts -> gates -> plan -> report`. `api` holds every name that is an external contract, `state` is what
+//! the leader persists in the cluster, and `monitor` covers the checks between runs.
 
 // For `report/testing.rs`.
 #[cfg(test)]
@@ -35,5 +35,5 @@ pub mod state;
 pub mod text;
 pub mod windows;
 
-/// The one time library of the workspace; Kubernetes times decode into it too.
+/// The workspace's time library. Kubernetes timestamps decode into its types.
 pub use jiff;

@@ -1,4 +1,5 @@
-//! The matrix: which API server reaches which kubelet. Types here, verdicts from probe answers in this folder.
+//! The matrix records which API server can reach which kubelet. This module has the types, and its submodules evaluate
+//! probe results.
 
 pub mod classify;
 pub mod diagnosis;
@@ -14,79 +15,80 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 crate::api::names! {
-    /// What an API server is asked for, so that it dials a kubelet.
+    /// The request that makes an API server connect to a kubelet.
     Probe, "probe", {
-        /// An upgrade request through `nodes/proxy`, which always dials anew, and the kubelet's health.
+        /// An upgrade request through `nodes/proxy`, which always opens a new connection, plus the kubelet's health
+        /// check.
         NodeProxy = "node-proxy",
-        /// The log of a pod on the node, so seldom that no connection is left from the time before.
+        /// A request for the log of a pod on the node, sent rarely enough that no earlier connection is reused.
         PodLog = "pod-log",
     }
 }
 
-/// How much longer a sweep may take, and so how much older it may be when it is judged, for each node in a row.
+/// The extra time that a sweep of this many nodes may take, and by which its result may be older.
 #[must_use]
 pub fn time_allowance(nodes: usize) -> Duration {
     const EACH: Duration = Duration::from_millis(100);
     EACH.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX))
 }
 
-/// What a green sweep of these API servers does not prove: said beside every verdict.
+/// What a passing sweep of these API servers does not verify. Shown with every verdict.
 #[must_use]
 pub fn caveats(probe: Probe, servers: &[ApiServer]) -> Vec<String> {
     let weak = (probe == Probe::PodLog).then(|| {
-        "probe pod-log is weak: its answers may be minutes old, do not tell a kubelet's health, and can be falsely green \
-         while another maint probes too"
+        "the pod-log probe is weak: its results may be minutes old, do not cover kubelet health, and can pass \
+         falsely while another maint instance is probing"
             .to_owned()
     });
     let hidden = match servers {
         _ if servers.iter().any(|server| server.node.is_some()) => None,
         [] => None,
         [only] => Some(format!("the control plane has a single address, {}", only.address)),
-        _ => Some("no address of the control plane is a node's".to_owned()),
+        _ => Some("no control plane address belongs to a node".to_owned()),
     };
     let hidden =
-        hidden.map(|what| format!("{what}: behind a load balancer only the API server that answered is proven"));
+        hidden.map(|what| format!("{what}; behind a load balancer, only the API server that responded is verified"));
     weak.into_iter().chain(hidden).collect()
 }
 
-/// One expected API server and what it said.
+/// An expected API server and its readiness.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiServer {
-    /// Name: the node it runs on where that is known, else its address.
+    /// The name of its node if known, otherwise its address.
     pub name: String,
     /// The node it runs on, if known.
     pub node: Option<String>,
-    /// `host:port` that it is asked at.
+    /// Its address, as `host:port`.
     pub address: String,
-    /// Its answer to `/readyz`.
+    /// The result of `/readyz`.
     pub readiness: Readiness,
 }
 
-/// An API server's answer to `/readyz`.
+/// The result of an API server's `/readyz` check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase", tag = "state")]
 pub enum Readiness {
-    /// 200.
+    /// It responded with HTTP 200.
     Ready,
-    /// It answered that it is not ready; `failing` are the named checks, where told.
+    /// It responded that it is not ready.
     NotReady {
         /// Names of failing checks, such as `etcd`.
         failing: Vec<String>,
     },
-    /// It does not answer: refused, timed out, TLS.
+    /// It did not respond: connection refused, timeout or TLS failure.
     Unreachable {
-        /// The error's text.
+        /// The error message.
         detail: String,
     },
-    /// It answered, and the answer proves nothing: 401, 403, 429 ...
+    /// The response was inconclusive, such as HTTP 401, 403 or 429.
     Unknown {
-        /// What it answered.
+        /// A description of the response.
         detail: String,
     },
 }
 
-/// One sweep over all pairs.
+/// The result of one sweep over the paths from API servers to kubelets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Matrix {
@@ -94,19 +96,19 @@ pub struct Matrix {
     pub servers: Vec<String>,
     /// Columns: nodes by name.
     pub nodes: Vec<String>,
-    /// The cells that were asked, rows first.
+    /// The probed cells, in row-major order.
     pub cells: Vec<Cell>,
-    /// Only the pairs with an end on this node were asked, since the matrix is larger than what is asked in full; none
-    /// where every pair was.
+    /// If the matrix is too large for a full sweep, only the paths to and from this node were probed. `None` for a full
+    /// sweep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub around: Option<String>,
-    /// When the sweep began; where it repeats green answers of an earlier one, when the oldest of those was asked for.
+    /// When the sweep started. If it reuses passing results of an earlier sweep, the time of the oldest one.
     pub swept_at: Timestamp,
-    /// How it was asked.
+    /// The probe that was used.
     pub probe: Probe,
 }
 
-/// One pair.
+/// The result for one path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cell {
@@ -114,40 +116,40 @@ pub struct Cell {
     pub server: String,
     /// The node.
     pub node: String,
-    /// The API server runs on this very node: k3s reaches its own kubelet without a tunnel.
+    /// Whether the API server runs on this node. k3s reaches its own kubelet without a tunnel.
     pub diagonal: bool,
     /// The verdict.
     pub verdict: CellVerdict,
-    /// What was answered, for people.
+    /// A description of the result for the user.
     pub detail: String,
-    /// Time of the fresh dial, in milliseconds.
+    /// Duration of the fresh dial, in milliseconds.
     pub milliseconds: u64,
 }
 
 crate::api::names! {
-    /// What a cell says.
+    /// The verdict on one path.
     CellVerdict, "cell verdict", {
-        /// The fresh dial is whole and the kubelet says it is healthy.
+        /// The fresh dial succeeded and the kubelet is healthy.
         Green = "green",
         /// The fresh dial failed: no tunnel, no route, or the kubelet is down.
         Broken = "broken",
-        /// The path is whole and the kubelet says it is not healthy, or refuses this API server.
+        /// The kubelet is reachable, but is unhealthy or rejects this API server.
         Unhealthy = "unhealthy",
-        /// The API server itself does not answer.
+        /// The API server does not respond.
         ServerDown = "server-down",
-        /// The answer proves nothing: forbidden, throttled, the upgrade header lost.
+        /// The result is inconclusive: forbidden, throttled, or the Upgrade header was lost.
         Unknown = "unknown",
     }
 }
 
 impl Matrix {
-    /// Whether it repeats an answer that was known at `since`, and so does not show that a pair stayed whole.
+    /// Whether the sweep reuses a result from `since` or earlier, and so cannot show that a path stayed reachable.
     #[must_use]
     pub fn reuses_results_from(&self, since: Timestamp) -> bool {
         self.probe == Probe::PodLog && self.swept_at.as_second() <= since.as_second()
     }
 
-    /// Green cells of those that were asked, `8/9`, and the probe where it is the weak one.
+    /// Passing cells out of probed cells, such as `8/9`, with a note if the weak probe was used.
     #[must_use]
     pub fn summary(&self) -> String {
         let green = self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
@@ -155,7 +157,7 @@ impl Matrix {
         format!("{green}/{}{by}", self.cells.len())
     }
 
-    /// The cell of a pair, if it was asked.
+    /// The cell of a path, if it was probed.
     #[must_use]
     pub fn cell(&self, server: &str, node: &str) -> Option<&Cell> {
         self.cells.iter().find(|cell| cell.server == server && cell.node == node)

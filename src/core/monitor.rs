@@ -1,12 +1,10 @@
-//! What the leader does between runs: the post-check that nobody asked for, and the slow sweep of the matrix. Pure.
+//! The leader's checks between runs: automatic post-checks and the periodic sweep of the matrix. This module is pure.
 //!
-//! ```text
-//! reports + facts ──> causes ──> post_check ──> report: running, red, clear ──> boots: `maint.dev/proven`
-//!                 └────────────> sweep ───────> report: broken, healed
-//! ```
+//! `causes` detects boots and API server restarts that need a post-check. `post_check` drives the report from running
+//! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths.
 //!
-//! What must outlive a leader is in the reports. [`Memory`] has what was seen from one look to the next; a new leader
-//! begins without it and so watches for longer. Why so: `runbooks/decisions/0024-between-runs.md`.
+//! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
+//! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
 
 mod boots;
 mod causes;
@@ -32,18 +30,18 @@ use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
 pub use boots::VerifiedBoot;
 pub use reports::{acceptance, is_monitor_report, open, verdict_of};
 
-/// What every look reads: whether something came back, whether a run did that, whether a person said halt.
+/// The sources that every poll reads, to detect a node or API server that returned, the runs in flight and a halt.
 const BASE_SOURCES: [SourceId; 4] =
     [SourceId::Nodes, SourceId::ApiServers, SourceId::Maintenances, SourceId::ConfigMaps];
-/// Seconds between two looks while somebody waits for the answer.
+/// Poll interval in seconds while a result is pending.
 const FAST_POLL_SECONDS: i64 = 10;
-/// Seconds up to which the size of a cluster stretches the time between two looks.
+/// Upper limit, in seconds, to which cluster size extends the poll interval.
 const MAX_SCALED_POLL_SECONDS: i64 = 600;
 
-/// What a look is decided on.
+/// The input of one poll.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
-    /// What [`Memory::wanted`] asked for.
+    /// The sources that [`MonitorState::required_sources`] requested.
     pub facts: &'a Facts,
     /// All reports, read before the facts.
     pub reports: &'a [MaintenanceReport],
@@ -51,26 +49,26 @@ pub struct Input<'a> {
     pub settings: &'a Settings,
     /// The leader's term.
     pub term: i64,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What follows from a look. There is no way to express a cordon, an uncordon or a restart.
+/// The effects of one poll. The monitor cannot cordon, uncordon or restart anything.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
-    /// Reports with the status that they are to have; one without a uid is to be created first.
+    /// Reports with their desired status. A report without a UID must be created first.
     pub reports: Vec<(MaintenanceReport, MaintenanceReportStatus)>,
-    /// Boots that a report which is already written has proven.
+    /// Boots that an already persisted report has verified.
     pub verified_boots: Vec<VerifiedBoot>,
-    /// A report that is no longer kept.
+    /// A report to delete.
     pub expired: Option<MaintenanceReport>,
-    /// What gate `kubelet-reachability` says of a sweep, so that it is known since when.
+    /// The `kubelet-reachability` finding for a sweep, used to track when a failure started.
     pub finding: Option<Finding>,
-    /// Time until the next look.
+    /// Time until the next poll.
     pub next_poll_in: Duration,
 }
 
-/// What one leader has seen so far.
+/// The in-memory state of one leader's monitor.
 #[derive(Debug, Clone, Default)]
 pub struct MonitorState {
     outages: outages::Outages,
@@ -79,7 +77,7 @@ pub struct MonitorState {
 }
 
 impl MonitorState {
-    /// What the next look has to read.
+    /// The sources that the next poll must read.
     #[must_use]
     pub fn required_sources(
         &self,
@@ -97,7 +95,7 @@ impl MonitorState {
         required
     }
 
-    /// Decides. The memory that comes with the step holds once its reports are written.
+    /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     #[must_use]
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
@@ -125,14 +123,15 @@ impl MonitorState {
         (step, next)
     }
 
-    /// What holds if the reports of the step that led to `next` cannot be written: who was seen away is still to be proven.
+    /// Keeps the API server outages from `next` when its reports could not be written, so that they are still verified
+    /// later.
     pub fn retain_outages(&mut self, next: &Self) {
         let before = std::mem::replace(&mut self.outages, next.outages.clone());
         self.outages.restore(&before);
     }
 
-    /// A look failed, at `unanswered` for want of a connection: nothing was whole without a break. Gives the time until
-    /// the next.
+    /// Records a failed poll, which restarts the settle period. `unreachable_at` is set if no connection was possible.
+    /// Returns the time until the next poll.
     pub fn record_failed_poll(&mut self, unreachable_at: Option<Timestamp>) -> Duration {
         let before = self.outages.clone();
         self.settling = None;
@@ -153,24 +152,25 @@ impl<'a> Input<'a> {
         self.facts.nodes.good().count().try_into().unwrap_or(i64::MAX)
     }
 
-    /// Seconds until the next look: a large cluster is not read all the time.
+    /// Seconds until the next poll. Larger clusters are polled less often.
     fn poll_interval(&self, soon: bool) -> i64 {
         let (least, size) = (self.settings.monitor.look_seconds, self.node_count().min(MAX_SCALED_POLL_SECONDS));
         if soon { least.min(FAST_POLL_SECONDS).max(size / 10) } else { least.max(size) }
     }
 
-    /// The nodes that a run has, and will prove or hold.
+    /// The nodes with a run in flight, which will verify them or become Held.
     fn in_flight(&self) -> BTreeSet<&'a str> {
         self.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect()
     }
 
-    /// A run moves towards a deadline of its own: what is not whole meanwhile may be its doing, and is its to tell.
+    /// Whether a run is progressing toward its own deadline. Such a run may be causing the failures, and reports them
+    /// itself.
     fn is_run_active(&self) -> bool {
         let halted = || self.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
         self.facts.maintenances.good().any(|run| run.in_flight() && run.phase != Phase::Held) && !halted()
     }
 
-    /// Halt, and the hold of a node.
+    /// Evaluates gate `control` for a halt and for a hold on the node.
     fn control(&self, node: &str) -> Option<Finding> {
         evaluate_at_settle(&self.post_check_input(), GateId::Control, node)
     }

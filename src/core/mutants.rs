@@ -26,7 +26,7 @@ macro_rules! mutants {
 
         #[cfg(feature = "planted")]
         impl Mutant {
-            /// All of them.
+            /// All mutants.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
             /// Its name.
@@ -35,7 +35,7 @@ macro_rules! mutants {
                 match self { $(Self::$variant => $name,)* }
             }
 
-            /// What is wrong, in one line.
+            /// A one-line description of the defect.
             #[must_use]
             pub const fn about(self) -> &'static str {
                 match self { $(Self::$variant => $about,)* }
@@ -45,67 +45,67 @@ macro_rules! mutants {
 }
 
 mutants! {
-    // Who may start, and when.
-    StartsTwo, "starts-two", "nodes in flight, NotReady or cordoned are not counted";
-    CountsNoCordons, "counts-no-cordons", "another node that somebody cordoned is not counted";
-    StartsOnOneView, "starts-on-one-view", "two wishes may start on the same look at the cluster";
+    // Starting a run.
+    StartsTwo, "starts-two", "nodes that are in flight, NotReady or cordoned are not counted as unavailable";
+    CountsNoCordons, "counts-no-cordons", "another cordoned node is not counted as unavailable";
+    StartsOnOneView, "starts-on-one-view", "two requests can start from the same observation of the cluster";
     StartsAnytime, "starts-anytime", "an unattended run starts while no window is open";
-    IgnoresRoom, "ignores-room", "an unattended run starts although the window closes before it can be over";
-    IgnoresHardStop, "ignores-hard-stop", "the hard stop of the window stops nothing";
-    IgnoresQuorum, "ignores-quorum", "a server goes although the other voters are no quorum";
-    TakesTheLastCopy, "takes-the-last-copy", "the last healthy copy of a volume on the target is none of our business";
-    UnknownPasses, "unknown-passes", "what could not be judged stops nothing";
-    FailedIsAbsent, "failed-is-absent", "what could not be read counts as not installed";
-    OverridesAll, "overrides-all", "a person may waive every gate";
-    CountsTerminating, "counts-terminating", "an endpoint that is terminating answers DNS";
-    DrainsItsOwnNode, "drains-its-own-node", "the leader does not ask where its own pod runs";
+    IgnoresRoom, "ignores-room", "an unattended run starts although the window closes before it can finish";
+    IgnoresHardStop, "ignores-hard-stop", "the window's hard stop is ignored";
+    IgnoresQuorum, "ignores-quorum", "a server is taken down although the other voters have no quorum";
+    TakesTheLastCopy, "takes-the-last-copy", "the last healthy replica of a volume on the target is ignored";
+    UnknownPasses, "unknown-passes", "an unknown gate result does not block";
+    FailedIsAbsent, "failed-is-absent", "a failed read counts as not installed";
+    OverridesAll, "overrides-all", "an operator can override every gate";
+    CountsTerminating, "counts-terminating", "a terminating DNS endpoint counts as ready";
+    DrainsItsOwnNode, "drains-its-own-node", "the leader ignores where its own pod runs";
     // Before commit.
     WritesTermZero, "writes-term-zero", "the owner annotation does not carry the leader's term";
-    SkipsGatesAtHandover, "skips-gates-at-handover", "the gates of the hand-over are asked, and their answer is not heard";
-    ActsBeforeIntent, "acts-before-intent", "the act comes before the intent is written";
-    ActsOnAnyBoot, "acts-on-any-boot", "the act does not name the boot that it is to replace";
+    SkipsGatesAtHandover, "skips-gates-at-handover", "the results of the hand-over gates are ignored";
+    ActsBeforeIntent, "acts-before-intent", "the action starts before the intent is written";
+    ActsOnAnyBoot, "acts-on-any-boot", "the action is not bound to a boot ID";
     IgnoresDeadlines, "ignores-deadlines", "no deadline ever passes";
-    IgnoresHold, "ignores-hold", "a hold on the node is not heard";
-    LeavesTheCordon, "leaves-the-cordon", "what is put back is our mark alone, and the cordon stays";
-    UncordonsForeign, "uncordons-foreign", "a cordon is taken off whoever set it";
+    IgnoresHold, "ignores-hold", "a hold on the node is ignored";
+    LeavesTheCordon, "leaves-the-cordon", "a rollback removes the owner annotation but leaves the cordon";
+    UncordonsForeign, "uncordons-foreign", "a cordon is removed regardless of its owner";
     // Pods.
-    CordonOnlyEvicts, "cordon-only-evicts", "pods are evicted whatever the strategy";
-    EvictsByName, "evicts-by-name", "an eviction does not name the pod's uid";
+    CordonOnlyEvicts, "cordon-only-evicts", "pods are evicted regardless of the strategy";
+    EvictsByName, "evicts-by-name", "an eviction has no uid precondition";
     EvictsDaemonSets, "evicts-daemon-sets", "the pods of DaemonSets are evicted too";
-    EvictsWithoutGrace, "evicts-without-grace", "pods are evicted without any time to end";
-    AsksAgainAtOnce, "asks-again-at-once", "an eviction that was refused is sent again at once";
+    EvictsWithoutGrace, "evicts-without-grace", "pods are evicted without a grace period";
+    AsksAgainAtOnce, "asks-again-at-once", "a refused eviction is retried immediately";
     // After commit.
-    RedTunnelPasses, "red-tunnel-passes", "a broken pair does not keep the node cordoned";
-    TimeOutPasses, "time-out-passes", "a node that is not proven in time goes on as if it were";
-    TakesOldBoot, "takes-old-boot", "a node that is Ready is back, whatever its boot ID";
-    RebootsAgain, "reboots-again", "a node that is held is rebooted once more";
-    ForgetsHeldNodes, "forgets-held-nodes", "a run that cannot be proven ends, and the next node begins";
+    RedTunnelPasses, "red-tunnel-passes", "a broken path does not keep the node cordoned";
+    TimeOutPasses, "time-out-passes", "a verification timeout counts as a pass";
+    TakesOldBoot, "takes-old-boot", "a Ready node counts as rebooted regardless of its boot ID";
+    RebootsAgain, "reboots-again", "the node of a Held run is rebooted again";
+    ForgetsHeldNodes, "forgets-held-nodes", "a run that fails verification ends, and the next node starts";
     UncordonsUnderHalt, "uncordons-under-halt", "the uncordon does not wait for unhalt";
-    IgnoresHalt, "ignores-halt", "a halt stops nothing before commit";
+    IgnoresHalt, "ignores-halt", "a halt is ignored before commit";
     // kured and its lock.
-    GrantsUnasked, "grants-unasked", "kured is granted the reboot without a question that was refused since the cordon";
+    GrantsUnasked, "grants-unasked", "kured is granted the reboot without a refused query after the cordon";
     GrantsForHours, "grants-for-hours", "a grant is valid for hours";
-    GoWithoutGrant, "go-without-grant", "kured hears go whether it was granted anything or not";
-    NeverCloses, "never-closes", "a grant that was taken back is not closed";
-    OverwritesLock, "overwrites-lock", "kured's lock is taken whoever holds it";
-    KeepsLock, "keeps-lock", "our hold of kured's lock is never given back";
-    ForgetsWishes, "forgets-wishes", "kured's question makes no record";
+    GoWithoutGrant, "go-without-grant", "kured receives go without a grant";
+    NeverCloses, "never-closes", "a withdrawn grant is not closed";
+    OverwritesLock, "overwrites-lock", "kured's lock is taken regardless of its holder";
+    KeepsLock, "keeps-lock", "maint never releases kured's lock";
+    ForgetsWishes, "forgets-wishes", "kured's query does not create a Maintenance";
     // Leadership.
-    TakesAnyLease, "takes-any-lease", "a candidate takes a Lease that another one renews";
-    NeverTakesOver, "never-takes-over", "a Lease that nobody renews is never taken";
-    // What is told.
-    SkipsOutbox, "skips-outbox", "messages are not queued";
-    TellsNobodyHeld, "tells-nobody-held", "nobody is told that a node is held";
-    LosesReceipts, "loses-receipts", "what was delivered is not written down";
-    SendsNothing, "sends-nothing", "messages are queued and never offered to a receiver";
-    NumbersAnew, "numbers-anew", "every message of a record has the same number";
-    ForgetsHistory, "forgets-history", "the timeline keeps its last entries alone";
-    ShowsSecrets, "shows-secrets", "the address of a receiver stands in the errors of its messages";
-    NeverReports, "never-reports", "no window has a report";
-    WritesAllTheTime, "writes-all-the-time", "a record is written whenever it is looked at, and looked at all the time";
+    TakesAnyLease, "takes-any-lease", "a candidate takes a Lease that another replica still renews";
+    NeverTakesOver, "never-takes-over", "an expired Lease is never taken";
+    // Notifications and reports.
+    SkipsOutbox, "skips-outbox", "notifications are not queued";
+    TellsNobodyHeld, "tells-nobody-held", "no notification is sent for a Held run";
+    LosesReceipts, "loses-receipts", "deliveries are not recorded";
+    SendsNothing, "sends-nothing", "notifications are queued but never sent";
+    NumbersAnew, "numbers-anew", "all notifications of a run have the same number";
+    ForgetsHistory, "forgets-history", "the timeline keeps only its last entries";
+    ShowsSecrets, "shows-secrets", "delivery errors contain the receiver's URL";
+    NeverReports, "never-reports", "no window report is created";
+    WritesAllTheTime, "writes-all-the-time", "a Maintenance is reconciled continuously and written every time";
 }
 
-/// Whether this bug is planted here.
+/// Whether this mutant is active.
 #[cfg(not(feature = "planted"))]
 #[must_use]
 pub const fn is(_: Mutant) -> bool {
@@ -125,12 +125,12 @@ mod planting {
         static PLANTED: Cell<Option<Mutant>> = const { Cell::new(None) };
     }
 
-    /// Plants a bug in this thread, or takes it out.
+    /// Activates a mutant in this thread, or deactivates it with `None`.
     pub fn plant(bug: Option<Mutant>) {
         PLANTED.set(bug);
     }
 
-    /// Whether this bug is planted in this thread.
+    /// Whether this mutant is active in this thread.
     #[must_use]
     pub fn is(bug: Mutant) -> bool {
         PLANTED.get() == Some(bug)

@@ -1,19 +1,19 @@
-//! Network plug-ins whose agents run as DaemonSets: which of a cluster's DaemonSets they are.
+//! Identifies the DaemonSets that run network plugin agents.
 //!
-//! k3s' own flannel runs inside the k3s process and has none.
+//! The flannel built into k3s runs inside the k3s process and has no DaemonSet.
 
 use crate::facts::{DaemonSet, FailureKind, Listed, PodSelector};
 
-/// A network plug-in.
+/// A network plugin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Plugin {
-    /// Its name, for people.
+    /// Display name.
     pub name: &'static str,
-    /// The label by which its DaemonSet selects its pods, in its own manifests and charts.
+    /// The pod selector label of its DaemonSet in the upstream manifests and charts.
     pub label: (&'static str, &'static str),
 }
 
-/// Those that are known.
+/// The known plugins.
 pub const PLUGINS: &[Plugin] = &[
     Plugin { name: "Cilium", label: ("k8s-app", "cilium") },
     Plugin { name: "Calico", label: ("k8s-app", "calico-node") },
@@ -28,7 +28,7 @@ pub const PLUGINS: &[Plugin] = &[
     Plugin { name: "Amazon VPC CNI", label: ("k8s-app", "aws-node") },
 ];
 
-/// The plug-in whose agents a DaemonSet runs: by its selector, or by its own labels where it selects by expressions.
+/// The plugin that a DaemonSet runs. Matches the selector, or the DaemonSet's own labels if it selects by expressions.
 #[must_use]
 pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
     let labels = if daemon_set.selector.is_empty() { &daemon_set.metadata.labels } else { &daemon_set.selector };
@@ -36,10 +36,10 @@ pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
     PLUGINS.iter().find(has).copied()
 }
 
-/// The selectors of the agents' pods, each once.
+/// The distinct selectors of the agent pods.
 ///
 /// # Errors
-/// If the DaemonSets are not known, or one of them cannot be understood: it may be an agent's.
+/// If the DaemonSets are unknown, or if one is malformed, because it could be an agent's.
 pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>, (FailureKind, String)> {
     PodSelector::of_daemon_sets(daemon_sets, "the network agents'", |one| plugin_of(one).is_some())
 }

@@ -1,50 +1,52 @@
-//! What is done next: one pure function from a record and facts to a decision.
+//! The state machine of a run: a pure function from a Maintenance and facts to a decision.
 //!
-//! This is the only place that knows the order of a run; the service, the command line and the simulated cluster call
-//! the same [`step`]. It never remembers: every call looks at the record and at fresh facts, so a process that was
-//! killed after any request is continued by the next one.
+//! The service, the CLI and the simulator all call [`step`]. It keeps no state between calls, so another process can
+//! continue a run after a crash at any request. The caller writes the status of a [`Step`] first and then applies its
+//! effects. Before commit, a deadline, block, cancel or loss leads to BackingOut. After commit nothing is rolled back:
+//! the run verifies the node or becomes Held.
 //!
-//! The order of effects is fixed by [`Step`]: first the record is written, then the acts are done. Before commit
-//! every deadline, block, cancel or loss ends in BackingOut; after it nothing is undone, the run proves the node or
-//! holds.
-//!
-//! Where several ways are open the careful one is taken (`runbooks/decisions/0005-rules-of-a-run.md`):
-//! - *Clocks.* A word of a person counts until it was dealt with (`heardResume`, `heardCancel`), whatever its time
-//!   says. A `resume` while nothing is held or verified is heard and forgotten, so that it does not come true hours
-//!   later; `cancel --accept` counts while held only.
-//! - *Halt.* A halt that cannot be read stops every act, also of BackingOut, and no deadline waits for it. After commit
-//!   a halt also keeps owner annotations and `proven` unwritten.
-//! - *Hold.* It keeps the cordon whatever the run backs out for, and under `cancel --accept`. One that cannot be read
-//!   does too.
-//! - *Deletion* of a record after commit is like a cancel: said once in a warning; the finalizer keeps the record.
-//! - *Too early.* A claim or `done` before the first intent ends the run as `ActionNotStarted`: it can be said only
-//!   once. A pod of our name before the first intent is not ours and ends it too.
-//! - *Late.* Once an intent was written the act may come late: BackingOut commits when it sees the pod or the claim,
-//!   and with action `pod` keeps the node cordoned for as long as an API server may work on a request (60 s).
-//! - *Deadlines.* Cordoning and Acting have the handover timeout: a cordon that cannot be written and a command that
-//!   nobody claims end in BackingOut.
-//! - *Proof.* An empty boot ID proves nothing. Uncordoning asks the gates of Verifying again; a further boot there, or
-//!   a gate that is red again, goes back to Verifying; a boot while settling starts its quiet time anew.
-//! - *Accepted.* A boot accepted by `resume --accept` ends `AcceptedUnproven` and is not written down as proven. A run
-//!   that is `NotSettled` has no cordon: accepting it ends it.
-//! - *Windows* bind unattended runs until commit. The hard stop is frozen at the start; a halt does not move it.
-//! - *Progress* of Settling is being more whole than ever before in that phase; what comes and goes is none.
+//! Ambiguous cases take the safe option (`runbooks/decisions/0005-rules-of-a-run.md`):
+//! - *Clocks.* An operator command applies until it is acknowledged (`heardResume`, `heardCancel`), regardless of its
+//!   timestamp. A `resume` outside Held and Verifying is acknowledged and ignored, so that it cannot take effect hours
+//!   later. `cancel --accept` applies only in Held.
+//! - *Halt.* An unreadable halt blocks every effect, also in BackingOut, and does not pause deadlines. After commit, a
+//!   halt also defers writes of the owner and `proven` annotations.
+//! - *Hold.* A hold, even an unreadable one, keeps the cordon during any rollback and under `cancel --accept`.
+//! - *Deletion.* Deleting a Maintenance after commit works like a cancel: it adds one warning, and the finalizer
+//!   retains the object.
+//! - *Early commands.* A claim or `done` before the first intent ends the run as `ActionNotStarted`, because each can
+//!   be set only once. So does a pod that has the action pod's name before the first intent.
+//! - *Late actions.* Once an intent is written, the action may start late. BackingOut commits when it sees the pod or
+//!   the claim. With action `pod`, it keeps the node cordoned for the API server's request timeout (60s).
+//! - *Deadlines.* Cordoning and Acting use the hand-over timeout. A cordon that cannot be written or a command that is
+//!   not claimed leads to BackingOut.
+//! - *Verification.* An empty boot ID verifies nothing. Uncordoning evaluates the gates of Verifying again, and returns
+//!   to Verifying if the node reboots or a gate fails. A reboot during Settling restarts the settle period.
+//! - *Acceptance.* A boot accepted with `resume --accept` ends as `AcceptedUnproven` and is not marked as verified. A
+//!   `NotSettled` run has no cordon, so accepting it ends it.
+//! - *Windows.* Windows restrict unattended runs until commit. The hard stop is fixed at the start, and a halt does not
+//!   move it.
+//! - *Progress.* Settling makes progress only when the cluster is healthier than at any earlier point in that phase.
+//!   Flapping is not progress.
 //!
 //! With kured in the cluster (`runbooks/decisions/0008-kured-grant.md`):
-//! - *Grant.* Action `kured` gives nobody an order: it offers the intent, for one boot and at most 30 s ahead, and whoever
-//!   answers kured says `go` from it. It is offered after a question that was asked, and refused, since the cordon was
-//!   seen, and renewed only by a step whose hand-over gates agree.
-//! - *Commit.* kured's lock names the node, expired or not: nothing can be undone then, in every phase before commit and
-//!   with every action. Without a grant of ours it is said that kured acts unasked. In Pending nothing begins then.
-//! - *Void.* The lock went, the boot is the same and the node Ready: at least a second later the cordon tells. Schedulable:
-//!   kured's drain failed and it is put back; cordoned: one more grant, and no third one.
-//! - *Closing.* An offered grant is never just forgotten: kured may act on it minutes later. Its lock is taken before
-//!   anything else is put back, also under a halt, and given back only when the old `go` is spent. A lock of others is
-//!   never written over; then the node stays cordoned.
-//! - *Other actions* hold kured's lock from before the cordon to the very end, so that no kured takes another node down
-//!   meanwhile.
-//! - *Order of the end.* A terminal record keeps its finalizer while an old `go` may still be acted on, then takes its
-//!   sentinel away (until then it makes kured ask, which is the proof), then gives the lock back.
+//! - *Grant.* Action `kured` publishes an intent that is valid for one boot and at most 30s. Any replica responds `go`
+//!   to kured based on it. The grant requires a query that was refused after the cordon was observed. It is renewed
+//!   only while the hand-over gates pass.
+//! - *Commit.* The run commits when kured's lock names the node, even if the entry has expired. This applies in every
+//!   phase before commit and to every action. Without a grant, the run also adds a warning. A Pending run does not
+//!   start.
+//! - *Void commit.* If the lock disappears while the node is Ready on the same boot, the run checks the cordon at least
+//!   a second later. On a schedulable node, kured's drain failed and the run backs out. On a cordoned node, kured gets
+//!   a second and last grant.
+//! - *Closing.* kured may act on a grant minutes later. maint therefore takes kured's lock before it rolls anything
+//!   back, even under a halt, and releases it only when the old `go` is spent. It never overwrites another holder's
+//!   lock; the node then stays cordoned.
+//! - *Other actions.* The run holds kured's lock from before the cordon until the end, so that kured cannot reboot
+//!   another node.
+//! - *Cleanup order.* A finished Maintenance keeps its finalizer while kured may still act on an old `go`. Until then
+//!   the sentinel keeps kured querying, which shows when the `go` is spent. The run then removes the sentinel, and
+//!   releases the lock last.
 
 mod annotated;
 mod back_out;
@@ -98,53 +100,54 @@ pub use required::{RequiredFacts, required_drain_facts, required_facts};
 
 use run::{Run, Target};
 
-/// Finalizer of a record in flight: deleting it means BackingOut before commit, Held handling after.
+/// Finalizer of a Maintenance in flight. Deletion leads to BackingOut before commit and is handled like a cancel after
+/// commit.
 pub const FINALIZER: &str = "maint.dev/in-flight";
 
-/// What a step is decided on.
+/// The input of a step.
 #[derive(Debug, Clone, Copy)]
 pub struct StepInput<'a> {
-    /// The record as the API has it now.
+    /// The current Maintenance.
     pub record: &'a Maintenance,
-    /// Fresh facts: at least what [`wanted`] asks for.
+    /// Fresh facts that cover at least [`required_facts`].
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
     /// The leader's term.
     pub term: i64,
-    /// What the API answered to evictions of this run, and which of them have no answer yet.
+    /// The API responses to this run's evictions, and the evictions that are still pending.
     pub answers: &'a EvictionHistory,
-    /// Where our own pod runs; none where that is not known.
+    /// Where the leader's pod runs, if known.
     pub placement: Option<&'a LeaderPlacement>,
-    /// A watch on the node's pods tells when they are gone: they need not be looked for every other second.
+    /// A watch reports when the node's pods are gone, so they need not be polled every two seconds.
     pub watched: bool,
-    /// DNS over the run so far, by [`crate::dns::Tally`]; none leaves the record's figures as they are.
+    /// DNS statistics of the run so far, from [`crate::dns::Tally`]. `None` leaves those in the status unchanged.
     pub dns: Option<&'a DnsRecord>,
     /// The latest outage that this replica has observed.
     pub outage: Option<Outage>,
     /// The pod that the API server keeps rejecting, if any.
     pub rejection: Option<&'a Rejection>,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What is done next.
+/// The decision of a step.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
-    /// The record's status after this step; equal to the present one where nothing is to be written.
+    /// The status after this step. It equals the current status if no write is needed.
     pub status: MaintenanceStatus,
-    /// What is done after that write, in this order.
+    /// The effects to apply, in order, after the status is written.
     pub effects: Vec<Effect>,
-    /// When to look again at the latest.
+    /// The latest time for the next step.
     pub wake_at: Timestamp,
-    /// What a drain waits for, where the gates agree to it: from then on, for a while, who goes next may be chosen anew
-    /// on what [`wanted_again`] says. None: only a whole look helps.
+    /// What the drain waits for while the gates pass. For a short time, the next evictions may be chosen after a
+    /// partial refresh of [`required_drain_facts`]. `None` requires a full refresh.
     pub awaits: Option<DrainTriggers>,
-    /// The run is over and nothing of ours is left.
+    /// The run has ended and its cleanup is complete.
     pub done: bool,
-    /// It may start, but not under this leader, whose pod runs on the target: another replica is to lead.
+    /// The run could start, but this leader's pod is on the target, so another replica must take over.
     pub hand_over: bool,
-    /// The moment whose gates were asked last in this step, and what they answered.
+    /// The moment that this step evaluated last, and its findings.
     pub evaluated: Option<(Moment, Vec<Finding>)>,
 }
 
@@ -154,13 +157,13 @@ pub fn step(input: &StepInput<'_>) -> Step {
     let mut run = Run::new(input);
     let phase = input.record.phase();
     if run.status.term > input.term {
-        // A later leader has it: ours is over.
+        // A newer leader owns the run.
         return run.finish();
     }
     if phase.is_in_flight() && run.status.term < input.term {
-        // A new leader writes its term into the record before anything else: the old one's next write then conflicts.
+        // A new leader writes its term first, so that the old leader's next write conflicts.
         run.status.term = input.term;
-        run.note(format!("a new leader (term {}) goes on", input.term));
+        run.note(format!("a new leader (term {}) took over", input.term));
         return run.finish();
     }
     run.status.term = input.term;
@@ -170,7 +173,11 @@ pub fn step(input: &StepInput<'_>) -> Step {
     canary::evaluate(&mut run);
     run.acknowledge_inapplicable_commands(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
-        run.hold(Outcome::NotVerified.as_str(), "critical", "the record has lost what it knew of the node");
+        run.hold(
+            Outcome::NotVerified.as_str(),
+            "critical",
+            "the node's boot ID is missing from the Maintenance status",
+        );
         return run.finish();
     }
     match phase {

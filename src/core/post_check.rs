@@ -1,10 +1,11 @@
-//! The post-check: is the cluster whole after power-on, a power cut, an upgrade?
+//! The post-check: evaluates whether the cluster is healthy after a power-on, power loss or upgrade. It changes
+//! nothing.
 //!
-//! It asks every gate of moment `settle`, about no node in particular, and what is no gate: the DaemonSets, cordons with
-//! their owner, whether clocks agree, which boots nobody has proven yet. Pure; it changes nothing and repairs nothing.
+//! It evaluates the gates of moment `settle` without a target node, and also checks DaemonSets, cordons, clocks and
+//! unverified boots.
 //!
-//! Three gates of that moment are left out: `control` (a halt is what a power-off begins with, and no fault), `kured`
-//! (`maint doctor` checks its setup) and `workloads` (it compares with what a run recorded).
+//! Three gates are skipped: `control` (a planned power-off starts with a halt), `kured` (`maint doctor` checks its
+//! setup) and `workloads` (it needs data from a run).
 
 mod checks;
 mod cordons;
@@ -25,55 +26,55 @@ use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenish
 pub(crate) use checks::some_of;
 pub use wait::{Next, Wait};
 
-/// What is asked.
+/// The input of a post-check.
 #[derive(Debug, Clone, Copy)]
 pub struct PostCheckInput<'a> {
-    /// What is known.
+    /// The observed facts.
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
-    /// The nodes that must be there and are judged; all if there is none. Control-plane nodes are judged always.
+    /// The nodes that must exist and are checked. Empty means all. Control-plane nodes are always checked.
     pub nodes: &'a [String],
-    /// The facts are those of a dump: what only a live cluster can answer is not held against it.
+    /// The facts come from a dump, so checks that need a live cluster are skipped.
     pub is_dump: bool,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// One thing that was looked at.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckEntry {
-    /// Id of the gate, or of what is no gate.
+    /// The ID of the gate or additional check.
     pub id: &'static str,
-    /// How it is.
+    /// The status.
     pub status: Status,
-    /// The one reason.
+    /// The reason.
     pub reason: Reason,
-    /// A sentence, without full stop.
+    /// A sentence without a final period.
     pub message: String,
-    /// What it was seen on.
+    /// The supporting evidence.
     pub evidence: Vec<Evidence>,
-    /// How many pieces of evidence were left out.
+    /// The number of omitted evidence items.
     pub evidence_left_out: usize,
-    /// Since when it is so, where the API tells.
+    /// When the condition started, if the API reports it.
     pub since: Option<Timestamp>,
-    /// Until when it waits for something that comes by itself, such as Longhorn for a replica to come back.
+    /// When an automatic wait ends, such as Longhorn's wait for a replica to return.
     pub until: Option<Timestamp>,
 }
 
-/// The answer.
+/// The result of a post-check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostCheck {
-    /// Blocks win over unknowns.
+    /// The overall verdict. A block takes precedence over an unknown.
     pub verdict: Verdict,
-    /// What was looked at, worst first; a fault before what may follow from it.
+    /// The results, worst first. Likely causes precede their effects.
     pub lines: Vec<CheckEntry>,
-    /// What this input could not answer: it does not count for the verdict.
+    /// The sources that this input cannot provide. They do not affect the verdict.
     pub skipped: Vec<SourceId>,
 }
 
 impl PostCheck {
-    /// The API did not answer this look, so that nothing was judged: nodes could not be read for want of a connection.
+    /// The connection error, if the nodes could not be read because the API was unreachable.
     #[must_use]
     pub fn connection_error(facts: &Facts) -> Option<String> {
         match &facts.nodes {
@@ -84,7 +85,8 @@ impl PostCheck {
         }
     }
 
-    /// What stops it, in a line: `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. None where nothing does.
+    /// Summarizes the blocking results, as in `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. `None` if there
+    /// are none.
     #[must_use]
     pub fn summary(&self) -> Option<String> {
         let first = self.lines.iter().find(|line| matches!(line.status, Status::Block | Status::Unknown))?;
@@ -98,14 +100,14 @@ impl PostCheck {
     }
 }
 
-/// What is no gate: its id, what it reads, the question.
+/// An additional check that is not a gate.
 struct ExtraCheck {
     id: &'static str,
     reads: &'static [SourceId],
     evaluate: for<'a> fn(&mut Draft<'a>, &PostCheckInput<'a>, &'a GateInput<'a>) -> PassResult,
 }
 
-/// The sentence of what is fine, and evidence of it.
+/// The message and evidence to report if the check passes.
 struct PassResult {
     pass: String,
     evidence: Vec<Evidence>,
@@ -117,7 +119,7 @@ impl From<String> for PassResult {
     }
 }
 
-/// What is no gate, in the order of the output after the gates.
+/// The additional checks, which follow the gates in the output.
 const EXTRA_CHECKS: &[ExtraCheck] = &[
     ExtraCheck { id: "nodes", reads: &[SourceId::Nodes], evaluate: checks::nodes },
     ExtraCheck { id: "daemon-sets", reads: &[SourceId::DaemonSets, SourceId::Leases], evaluate: checks::daemon_sets },
@@ -126,8 +128,8 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
     ExtraCheck { id: "boots", reads: &[SourceId::Nodes], evaluate: checks::boots },
 ];
 
-/// Of faults these come first, since each can be the cause of those after it and of all others: no volume heals on a node
-/// that is cordoned, no DNS pod starts without its network.
+/// Failures of these checks are listed first, because each can cause all later ones. For example, no volume rebuilds on
+/// a cordoned node, and no DNS pod starts without its network.
 const CAUSES: &[&str] = &[
     "nodes",
     "nodes-ready",
@@ -139,35 +141,35 @@ const CAUSES: &[&str] = &[
     "longhorn-system",
 ];
 
-/// Gates of moment `settle` that say nothing of whether the cluster is whole.
+/// Gates of moment `settle` that do not indicate cluster health.
 const SKIPPED_GATES: &[GateId] = &[GateId::Control, GateId::Kured, GateId::Workloads];
 
 fn gates() -> impl Iterator<Item = &'static GateSpec> {
     GATES.iter().filter(|gate| gate.moments.contains(&Moment::Settle) && !SKIPPED_GATES.contains(&gate.id))
 }
 
-/// The custom gates of that moment that can be asked without a node.
+/// The custom gates of moment `settle` that need no node.
 fn custom_gates(settings: &Settings) -> impl Iterator<Item = &CustomGate> {
     settings.custom_at(Moment::Settle).filter(|gate| !gate.is_per_node())
 }
 
-/// Ids of everything that is looked at, in the order of the table.
+/// The IDs of all checks, in table order.
 #[must_use]
 pub fn ids() -> Vec<&'static str> {
     gates().map(|gate| gate.id.as_str()).chain(EXTRA_CHECKS.iter().map(|check| check.id)).collect()
 }
 
-/// What must be read.
+/// The sources that a post-check reads.
 #[must_use]
 pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     let request = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
-    // Which API servers there should be is read from the ConfigMaps too.
+    // The list of expected API servers also depends on the ConfigMaps.
     let of_gates = request.flat_map(|gate| gate.reads_at(Moment::Settle)).chain([SourceId::ConfigMaps]);
     let of_gates = of_gates.chain(custom_gates(settings).map(|_| SourceId::CustomAtSettle));
     of_gates.chain(EXTRA_CHECKS.iter().flat_map(|check| check.reads.iter().copied())).collect()
 }
 
-/// Looks at everything.
+/// Runs all checks.
 #[must_use]
 pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
     let settings = effective_settings(request);
@@ -177,13 +179,13 @@ pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
     lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::evaluate_gate(gate, &input))));
     lines.extend(EXTRA_CHECKS.iter().map(|check| extra_check_result(check, request, &input)));
     let verdict = worst(&lines);
-    // A stable sort: among equals the order of the table.
+    // The sort is stable, so equal results stay in table order.
     let depth = |line: &CheckEntry| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
     lines.sort_by_key(|line| (std::cmp::Reverse(line.status), depth(line).unwrap_or(CAUSES.len())));
     PostCheck { verdict, lines, skipped: skipped_sources(request) }
 }
 
-/// What one gate says at the post-check's moment; none where it is switched off.
+/// Evaluates one gate at moment `settle`. Returns `None` if the gate is off.
 pub(crate) fn evaluate_at_settle(request: &PostCheckInput<'_>, gate: GateId, target: &str) -> Option<Finding> {
     spec_of(gate)?.evaluate(&GateInput { target, ..gate_input(request, request.settings, &power_off()) })
 }
@@ -206,13 +208,13 @@ fn gate_input<'a>(request: &PostCheckInput<'a>, settings: &'a Settings, scope: &
     }
 }
 
-/// The settings, with the workers that nobody asked for left out like those that are always left out.
+/// The settings for this check. Workers that were not selected are added to the ignored nodes.
 fn effective_settings(request: &PostCheckInput<'_>) -> Settings {
     let mut settings = request.settings.clone();
-    // That a run may start beside some broken workers does not make them whole.
+    // A run may tolerate unavailable workers, but a healthy cluster has none.
     settings.limits.max_unavailable = 1;
     settings.limits.ignore_nodes.retain(|name| !request.nodes.contains(name));
-    // Alerts that are to stop a start say nothing of whether the cluster is whole.
+    // Alerts that only block a start do not indicate cluster health.
     if !settings.alerts.moments.contains(&Moment::Settle) {
         settings.gates.insert(GateId::Alerts, crate::api::Policy::Off);
     }
@@ -233,7 +235,7 @@ fn worst(lines: &[CheckEntry]) -> Verdict {
     }
 }
 
-/// What this input could not answer.
+/// The sources that this input cannot provide.
 fn skipped_sources(request: &PostCheckInput<'_>) -> Vec<SourceId> {
     let facts = request.facts;
     let live = [
@@ -243,8 +245,8 @@ fn skipped_sources(request: &PostCheckInput<'_>) -> Vec<SourceId> {
     live.into_iter().filter(|(_, missing)| request.is_dump && *missing).map(|(source, _)| source).collect()
 }
 
-/// The answer of one gate; none where the configuration switched it off. A dump is asked as before any run, where what
-/// only a live cluster can answer is nobody's fault.
+/// Evaluates one gate, or returns `None` if it is off. For a dump it uses moment `start`, where missing live data is
+/// not an error.
 fn gate_result(gate: &GateSpec, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> Option<CheckEntry> {
     let live_only = |source: &SourceId| matches!(source, SourceId::ApiServers | SourceId::Matrix);
     let as_before_a_run = request.is_dump && gate.reads.iter().any(live_only) && gate.moments.contains(&Moment::Start);
@@ -255,7 +257,7 @@ fn gate_result(gate: &GateSpec, request: &PostCheckInput<'_>, input: &GateInput<
 }
 
 fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> CheckEntry {
-    // The gate only names the draft: what is no gate has no id of its own there.
+    // The draft needs a gate ID, but the result does not use it.
     let mut draft = Draft::new(GateId::NodesReady, input);
     let PassResult { pass, evidence } = (check.evaluate)(&mut draft, request, input);
     let mut found = line(check.id, draft.finish(pass));

@@ -1,8 +1,7 @@
-//! The preview of a maintenance: what would be done with a node, when, and what stops it now. Changes nothing.
+//! Previews a maintenance without changing anything: what would happen to a node, when, and what blocks it now.
 //!
-//! Nothing is decided here in a way of its own: the gates are those of a start, the drain is [`DrainPlan`], the windows
-//! are asked as a run asks them, and the order of wishes is the one that runs wait by. Gates are asked as before any
-//! run, exactly as `maint check` asks them, so that both verbs say the same.
+//! The preview reuses the logic of a real run: the start gates, [`DrainPlan`], the windows and the request order. It
+//! evaluates the gates exactly as `maint check` does, so both subcommands agree.
 
 mod clock;
 mod order;
@@ -29,22 +28,22 @@ pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use start::{Begin, StartTime};
 pub use steps::Step;
 
-/// What a preview is made from.
+/// The input of a preview.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
-    /// What is known.
+    /// The observed facts.
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
-    /// The node that the pod of maint's leader runs on, where that is known.
+    /// The node that runs the leader's pod, if known.
     pub leader: Option<&'a str>,
-    /// The scope, where one was named; else that of a waiting record, else [`Scope::DEFAULT`].
+    /// The scope. Defaults to that of a pending Maintenance, then to [`Scope::DEFAULT`].
     pub scope: Option<&'a str>,
-    /// A person asks; else as a waiting record says, else as for an unattended run.
+    /// Preview a manual run. Otherwise the trigger is that of a pending Maintenance, or unattended.
     pub manual: bool,
-    /// Now: ages of facts are counted to it.
+    /// The current time, from which the age of facts is measured.
     pub now: Timestamp,
-    /// The instant that windows, halt and holds are judged at, if another one.
+    /// Another time at which to evaluate windows, the halt and holds.
     pub at: Option<Timestamp>,
 }
 
@@ -65,46 +64,46 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     sources
 }
 
-/// What would be done with one node.
+/// The preview for one node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Preview {
     /// The node.
     pub node: String,
-    /// The worst of the gates, of the drain, and of a run that is at work on it.
+    /// The worst verdict of the gates, the drain and any run in flight on the node.
     pub verdict: Verdict,
-    /// Why it is maintained.
+    /// The scope of the maintenance.
     pub scope: Scope,
-    /// What follows for its pods.
+    /// How the node's pods are handled.
     pub strategy: Strategy,
-    /// Why that, in a few words.
+    /// Why this strategy applies.
     pub strategy_reason: String,
-    /// Who makes it go down.
+    /// The action that would be used.
     pub acts: ActionChoice,
-    /// Who asks.
+    /// Whether the run is manual or unattended.
     pub trigger: Trigger,
-    /// The record that waits to be carried out.
+    /// The name of the pending Maintenance, if any.
     pub request: Option<String>,
-    /// A run of it that is at work already.
+    /// The run that is already in flight on the node, if any.
     pub in_flight: Option<InFlight>,
-    /// What every gate said.
+    /// The findings of all gates.
     pub findings: Vec<Finding>,
-    /// Its drain; none with strategy cordon-only.
+    /// The drain, or `None` with strategy cordon-only.
     pub drain: Option<Drain>,
-    /// What could not be read, and what is not said for want of it. The gates do not ask for it.
+    /// Drain warnings that are unavailable because a source could not be read. No gate needs these sources.
     pub unread: Vec<String>,
-    /// When it would begin.
+    /// When the run would start.
     pub begins: StartTime,
-    /// What would be done, in this order.
+    /// The steps of the run, in order.
     pub steps: Vec<Step>,
 }
 
-/// Who makes the node go down.
+/// The action that a run would use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ActionChoice {
-    /// Who; none where nobody could.
+    /// The action, if one is available.
     pub action: Option<Action>,
-    /// Why that, or why nobody.
+    /// Why this action was chosen, or why none is available.
     pub reason: String,
 }
 
@@ -112,17 +111,17 @@ pub struct ActionChoice {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase", untagged)]
 pub enum Drain {
-    /// What would go, and when.
+    /// The planned evictions.
     Planned(Box<DrainPlan>),
-    /// The node's pods could not be read or understood.
+    /// The node's pods are unreadable or malformed.
     Unknown {
-        /// Why.
+        /// The cause.
         unknown: String,
     },
 }
 
 impl Drain {
-    /// What it alone would make of the verdict.
+    /// The verdict of the drain alone.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
@@ -133,18 +132,18 @@ impl Drain {
     }
 }
 
-/// The preview of one node.
+/// Builds the preview for one node.
 ///
 /// # Errors
-/// If the scope, or that of the node's waiting record, is none of the configuration.
+/// If the given scope, or that of the node's pending Maintenance, is not configured.
 pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     let records = active_maintenances(input, name);
-    // One active record a node is the rule; should there be two, the one that is at work counts.
+    // A node should have only one active Maintenance. If it has two, the one in flight takes precedence.
     let waiting = records.iter().find(|record| record.phase == Phase::Pending).copied();
     let in_flight = records.iter().find(|record| record.in_flight()).map(|record| InFlight::of(record));
     let named = input.scope.or(waiting.map(|record| record.scope.as_str())).filter(|scope| !scope.is_empty());
     let scope = Scope::find(input.settings, named.unwrap_or(Scope::DEFAULT))?;
-    // A record of another scope is another wish than the one that is asked about.
+    // A Maintenance with another scope is a different request.
     let request = waiting.filter(|record| record.scope == scope.name);
     let (strategy, strategy_reason) = strategy_of(&scope, request);
     let acts = choose_action(input, &scope, request);
@@ -187,7 +186,7 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     })
 }
 
-/// The records of a node that are not over. What cannot be read is an unknown of the gates.
+/// The node's active Maintenances. The gates report unreadable ones as unknown.
 fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
     let active =
         |record: &&Maintenance| record.node_name == node && (record.in_flight() || record.phase == Phase::Pending);
@@ -195,10 +194,10 @@ fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance
 }
 
 fn strategy_of(scope: &Scope, request: Option<&Maintenance>) -> (Strategy, String) {
-    // A person may choose more than the scope, never less.
+    // The operator may upgrade the scope's strategy to a drain, but never downgrade it.
     let more = request.is_some_and(|record| record.strategy == Some(Strategy::Drain.into()));
     if more && scope.strategy != Strategy::Drain {
-        return (Strategy::Drain, "whoever asked chose more than the scope".to_owned());
+        return (Strategy::Drain, "the request asks for a drain".to_owned());
     }
     (scope.strategy, scope.strategy_reason().to_owned())
 }
@@ -207,31 +206,33 @@ fn choose_action(input: &Input<'_>, scope: &Scope, request: Option<&Maintenance>
     if let Some(record) = request
         && let Ok(action) = record.action.get()
     {
-        return ActionChoice { action: Some(action), reason: format!("as {} says", record.metadata.name) };
+        return ActionChoice { action: Some(action), reason: format!("set by Maintenance {}", record.metadata.name) };
     }
     if !scope.reboots {
-        let reason = format!("nothing is rebooted: maint run NODE --scope {} -- COMMAND", scope.name);
+        let reason = format!("this scope does not reboot; use maint run NODE --scope {} -- COMMAND", scope.name);
         return ActionChoice { action: Some(Action::External), reason };
     }
     match unattended_action(input.facts, input.settings) {
-        Ok(Action::Kured) => {
-            ActionChoice { action: Some(Action::Kured), reason: "it asks maint before it reboots a node".to_owned() }
-        }
-        Ok(action) => {
-            ActionChoice { action: Some(action), reason: "it is enabled, and kured does not ask maint".to_owned() }
-        }
+        Ok(Action::Kured) => ActionChoice {
+            action: Some(Action::Kured),
+            reason: "kured queries maint before it reboots a node".to_owned(),
+        },
+        Ok(action) => ActionChoice {
+            action: Some(action),
+            reason: "this action is enabled, and kured does not query maint".to_owned(),
+        },
         Err(reason) => ActionChoice { action: None, reason },
     }
 }
 
-/// What the gates say: those that go by the clock at the wanted time, all others now.
+/// Evaluates the time-dependent gates at the requested time, and all others now.
 fn evaluate_gates(input: &Input<'_>, query: &GateInput<'_>, action: Option<Action>) -> Vec<Finding> {
     let mut findings = evaluate(query);
     if let Some(at) = input.at {
         clock::reevaluate_at(&mut findings, query, at);
     }
     if action.is_some_and(|action| action != Action::Kured) {
-        // As before any run the gate takes kured for the one that acts.
+        // Without a run, the gate assumes that kured performs the action.
         let run = RunContext { action, ..RunContext::default() };
         let without = GateInput { run: Some(&run), ..*query };
         let result = gates::spec_of(GateId::Kured).and_then(|gate| gate.evaluate(&without));
@@ -257,10 +258,10 @@ fn drain_of(input: &Input<'_>, node: &str, action: Option<Action>) -> Drain {
     }
 }
 
-/// What is read for the warnings of a drain alone.
+/// Lists the unreadable sources that only the drain warnings need.
 fn unread(facts: &Facts) -> Vec<String> {
     let of = |listed: Option<&str>, kind: &str| {
-        listed.map(|why| format!("which {kind} have one replica, or all of them here: {why}"))
+        listed.map(|why| format!("which {kind} have all their replicas on this node: {why}"))
     };
     [of(failed(&facts.replica_sets), "ReplicaSets"), of(failed(&facts.stateful_sets), "StatefulSets")]
         .into_iter()
@@ -272,12 +273,12 @@ fn failed<T>(listed: &Listed<T>) -> Option<&str> {
     match listed {
         Observation::Known { .. } => None,
         Observation::Failed { detail, .. } => Some(detail),
-        Observation::Absent { .. } => Some("the API does not have them"),
-        Observation::NotAsked => Some("nobody asked"),
+        Observation::Absent { .. } => Some("the API does not serve this resource"),
+        Observation::NotAsked => Some("not requested"),
     }
 }
 
-/// The records, or why they are not known. That the API has no such kind means that there are none.
+/// The Maintenances, or why they are unknown. Without the CRD, the list is empty.
 fn records(listed: &Listed<Maintenance>, now: Timestamp) -> Result<&[Item<Maintenance>], String> {
     match listed {
         Observation::Known { value, at } => {
@@ -285,11 +286,11 @@ fn records(listed: &Listed<Maintenance>, now: Timestamp) -> Result<&[Item<Mainte
             if age <= Maintenance::SPEC.max_age_seconds {
                 Ok(value)
             } else {
-                Err(format!("they were read {age} s ago"))
+                Err(format!("the list of Maintenances is stale (read {} ago)", crate::text::duration(age)))
             }
         }
         Observation::Absent { .. } => Ok(&[]),
-        Observation::Failed { detail, .. } => Err(format!("the records could not be read: {detail}")),
-        Observation::NotAsked => Err("the records were not asked for".to_owned()),
+        Observation::Failed { detail, .. } => Err(format!("cannot read the Maintenances: {detail}")),
+        Observation::NotAsked => Err("the Maintenances were not read".to_owned()),
     }
 }

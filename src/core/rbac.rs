@@ -1,7 +1,8 @@
-//! Who may do what in the cluster: the manifests of `deploy/` are made from this table, and nothing else gives a right.
+//! The RBAC table from which all roles in `deploy/` are generated.
 //!
-//! What is read follows from [`SOURCES`]; what is written is one row for each write of the engine's ports. No row has a
-//! wildcard, reads a Secret or gets into a container. What a right cannot be narrowed to in RBAC stands in its `why`.
+//! Read permissions are derived from [`SOURCES`]. Each write that the engine performs has its own row. No row uses a
+//! wildcard, reads Secrets or grants access to containers. Where RBAC cannot restrict a permission enough, the row's
+//! `why` says so.
 
 mod manifest;
 
@@ -12,34 +13,34 @@ use crate::api::names;
 
 /// maint's namespace in the manifests, equal to the default of the setting `namespace`.
 pub const OWN: &str = "maint";
-/// The namespace of the pods that act on nodes, equal to the default of `[action.pod] namespace`.
+/// The namespace of action pods, equal to the default of `[action.pod] namespace`.
 pub const ACTIONS: &str = "maint-actions";
-/// Where kured runs by its own manifest and by its chart's documentation.
+/// kured's namespace in its upstream manifest and chart documentation.
 pub const KURED: &str = "kube-system";
-/// Events about objects without a namespace (Nodes, records) must be in this one (validation of events.k8s.io/v1).
+/// events.k8s.io/v1 requires this namespace for Events about cluster-scoped objects, such as Nodes and Maintenances.
 const EVENTS: &str = "default";
 
-/// Who has the right.
+/// The holder of a permission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Account {
     /// The service.
     Service,
-    /// The matrix' own account: `get nodes/proxy` runs commands in every pod (kubernetes/kubernetes issue 119640), so
-    /// the token that the service uses all day does not have it.
+    /// A separate account for the matrix. `get nodes/proxy` allows running commands in any pod
+    /// (kubernetes/kubernetes#119640), so the service's own token does not have it.
     Probe,
-    /// People who look: `status`, `show`, `history`, `report`, `lock show`.
+    /// Users of the read-only subcommands: `status`, `show`, `history`, `report`, `lock show`.
     Viewer,
-    /// People and programs that judge: `check`, but for the matrix.
+    /// Users and tools that run `check`, excluding the matrix.
     Checker,
-    /// People who act: `reboot`, `run`, `resume`, `cancel`, `done`, `halt`, `hold`.
+    /// Users of the subcommands that make changes: `reboot`, `run`, `resume`, `cancel`, `done`, `halt`, `hold`.
     Operator,
 }
 
 impl Account {
-    /// In the order of the manifests.
+    /// All accounts, in manifest order.
     pub const ALL: &'static [Self] = &[Self::Service, Self::Probe, Self::Viewer, Self::Checker, Self::Operator];
 
-    /// Name of its roles, and of its service account where it has one.
+    /// The name of the account's roles, and of its service account if it has one.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -51,14 +52,14 @@ impl Account {
         }
     }
 
-    /// Whether it is a service account of ours; roles of people are bound by whoever installs maint.
+    /// Whether this is one of maint's service accounts. The administrator binds the roles for users.
     #[must_use]
     pub const fn is_service_account(self) -> bool {
         matches!(self, Self::Service | Self::Probe)
     }
 }
 
-/// Where a right holds.
+/// Where a permission applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RbacScope {
     /// Cluster-scoped objects, and all namespaces.
@@ -67,12 +68,12 @@ pub enum RbacScope {
     Namespace(&'static str),
 }
 
-/// The folder of `deploy/` that grants it.
+/// The directory under `deploy/` that grants a permission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeployComponent {
     /// `deploy/base`
     Base,
-    /// `deploy/pod-log`, which also takes `nodes/proxy` away.
+    /// `deploy/pod-log`, which also removes `nodes/proxy`.
     PodLog,
     /// `deploy/actions`: action `pod`.
     Actions,
@@ -82,40 +83,40 @@ pub enum DeployComponent {
     Kured,
 }
 
-/// What a right is about.
+/// The resource or URL that a permission applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RuleTarget {
-    /// A kind, or a subresource of it.
+    /// A resource or subresource.
     Resource {
         /// API group; empty for core.
         group: &'static str,
-        /// Plural name, with `/subresource` where it is one.
+        /// The plural name, followed by `/subresource` for a subresource.
         resource: &'static str,
-        /// Only objects of these names; none means all. It cannot narrow `create` and `list`.
+        /// Restricts the rule to these object names. Empty means all. It does not restrict `create` or `list`.
         names: &'static [&'static str],
     },
-    /// A path that is no resource.
+    /// A non-resource URL.
     Path(&'static str),
 }
 
-/// One right.
+/// One permission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Permission {
-    /// Who.
+    /// The holder of the permission.
     pub account: Account,
-    /// By which folder.
+    /// The directory that grants it.
     pub component: DeployComponent,
-    /// Where.
+    /// Where it applies.
     pub scope: RbacScope,
-    /// On what.
+    /// What it applies to.
     pub target: RuleTarget,
-    /// The verbs of RBAC.
+    /// The RBAC verbs.
     pub verbs: &'static [&'static str],
-    /// What for; a comment in the manifest.
+    /// Why it is needed. This becomes a comment in the manifest.
     pub why: &'static str,
 }
 
-/// A row without its account: kind, place, verbs, why.
+/// A permission without its account: scope, target, verbs and reason.
 type Row = (RbacScope, RuleTarget, &'static [&'static str], &'static str);
 
 const fn all(group: &'static str, resource: &'static str) -> RuleTarget {
@@ -131,43 +132,53 @@ const IN_OWN: RbacScope = RbacScope::Namespace(OWN);
 const COORDINATION: &str = "coordination.k8s.io";
 const EVENTS_GROUP: &str = "events.k8s.io";
 
-/// What the service does beyond listing: a row for each write of the engine.
+/// What the service needs in addition to `list`.
 const SERVICE: &[Row] = &[
-    (CLUSTER, all("", "nodes"), &["watch"], "wake up when a node changes"),
-    (CLUSTER, all("", "pods"), &["watch"], "look at a pod right before its eviction; wake up when it is gone"),
-    (CLUSTER, all("policy", "poddisruptionbudgets"), &["watch"], "wake up when a budget has room again"),
-    (CLUSTER, all("apps", "daemonsets"), &["watch"], "wake up when kured takes its lock"),
+    (CLUSTER, all("", "nodes"), &["watch"], "react to node changes"),
+    (CLUSTER, all("", "pods"), &["watch"], "check a pod right before its eviction, and detect when it is gone"),
+    (
+        CLUSTER,
+        all("policy", "poddisruptionbudgets"),
+        &["watch"],
+        "detect when a PodDisruptionBudget allows evictions again",
+    ),
+    (CLUSTER, all("apps", "daemonsets"), &["watch"], "detect when kured takes its lock"),
     (
         CLUSTER,
         all("discovery.k8s.io", "endpointslices"),
         &["watch"],
-        "count ready DNS endpoints between two looks; see an API server leave",
+        "count ready DNS endpoints between polls, and detect when an API server leaves",
     ),
-    (CLUSTER, all(names::GROUP, "maintenances"), &["get", "watch"], "read a record again; wake up when one changes"),
-    (CLUSTER, all("", "nodes"), &["patch"], "cordon, uncordon, owner and proof, each guarded by resourceVersion"),
+    (CLUSTER, all(names::GROUP, "maintenances"), &["get", "watch"], "refresh a Maintenance and react to its changes"),
+    (CLUSTER, all("", "nodes"), &["patch"], "cordon, uncordon and annotate nodes, guarded by resourceVersion"),
     (CLUSTER, all("", "pods/eviction"), &["create"], "drain; pods are never deleted"),
-    (CLUSTER, all(names::GROUP, "maintenances"), &["create"], "write a wish down"),
-    (CLUSTER, all(names::GROUP, "maintenances"), &["patch"], "the finalizer, and when a standby was asked"),
+    (CLUSTER, all(names::GROUP, "maintenances"), &["create"], "record a reboot request"),
+    (
+        CLUSTER,
+        all(names::GROUP, "maintenances"),
+        &["patch"],
+        "set the finalizer, and record kured queries that reach a standby replica",
+    ),
     (CLUSTER, all(names::GROUP, "maintenances/status"), &["update"], "the state of a run"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["create"], "reports and post-checks"),
     (CLUSTER, all(names::GROUP, "maintenancereports/status"), &["update"], "reports and post-checks"),
-    (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "old post-checks and sweeps that are clear"),
-    (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot narrow create to a name"),
+    (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "delete old post-checks and sweeps that are clear"),
+    (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot restrict create by name"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get", "update"], "the leader's Lease"),
-    (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot narrow create to a name"),
-    (IN_OWN, named("", "configmaps", &[names::STATE_CONFIG_MAP]), &["patch"], "what a leader leaves"),
+    (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot restrict create by name"),
+    (IN_OWN, named("", "configmaps", &[names::STATE_CONFIG_MAP]), &["patch"], "persist the leader's state"),
     (
         IN_OWN,
         named("", "serviceaccounts/token", &[names::PROBE_ACCOUNT]),
         &["create"],
-        "a token of ten minutes for the matrix, see runbooks/decisions/0009-probe-account.md",
+        "a ten-minute token for the matrix, see runbooks/decisions/0009-probe-account.md",
     ),
-    (IN_OWN, all(EVENTS_GROUP, "events"), &["create", "patch"], "Events about our own pods"),
+    (IN_OWN, all(EVENTS_GROUP, "events"), &["create", "patch"], "Events about maint's own pods"),
     (
         RbacScope::Namespace(EVENTS),
         all(EVENTS_GROUP, "events"),
         &["create", "patch"],
-        "Events about nodes and records, which have no namespace of their own",
+        "Events about Nodes and Maintenances, which are cluster-scoped",
     ),
 ];
 
@@ -176,10 +187,10 @@ const SERVICE_ACTIONS: &[Row] = &[(
     RbacScope::Namespace(ACTIONS),
     all("", "pods"),
     &["create", "delete"],
-    "pods that act on a node; whoever may create pods here is root on every node",
+    "action pods; permission to create pods here is equivalent to root on every node",
 )];
 
-/// The canary's pod, which has no right itself.
+/// The canary pod, which has no permissions itself.
 const SERVICE_CANARY: &[Row] = &[(
     RbacScope::Namespace(names::CANARY),
     all("", "pods"),
@@ -192,48 +203,55 @@ const SERVICE_KURED: &[Row] = &[(
     RbacScope::Namespace(KURED),
     named("apps", "daemonsets", &["kured"]),
     &["patch"],
-    "kured's lock is an annotation of its DaemonSet; RBAC cannot narrow patch to it, and kured's pods are privileged",
+    "kured's lock is an annotation on its DaemonSet; RBAC cannot restrict patch to it, and kured's pods are \
+     privileged",
 )];
 
-/// Nothing else, ever.
+/// The probe account must never get any other permission.
 const PROBE: &[Row] = &[
-    (CLUSTER, all("", "nodes/proxy"), &["get"], "the matrix: a fresh dial and /healthz of every kubelet"),
-    (CLUSTER, RuleTarget::Path("/readyz"), &["get"], "each API server, where system:public-info-viewer was taken away"),
+    (CLUSTER, all("", "nodes/proxy"), &["get"], "the matrix: a new connection to every kubelet, and its /healthz"),
+    (
+        CLUSTER,
+        RuleTarget::Path("/readyz"),
+        &["get"],
+        "API server readiness, in case system:public-info-viewer was removed",
+    ),
 ];
 
-/// Instead of `nodes/proxy`.
+/// Replaces `nodes/proxy`.
 const PROBE_POD_LOG: &[Row] =
     &[(RbacScope::Namespace(POD_LOG), all("", "pods/log"), &["get"], "the matrix: logs of pods that write nothing")];
 
 const VIEWER: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "list", "watch"], "runs"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["get", "list", "watch"], "reports"),
-    (CLUSTER, all("", "nodes"), &["list"], "cordons, holds and proofs"),
-    (CLUSTER, all("apps", "daemonsets"), &["list"], "kured's lock, and whether kured asks us"),
+    (CLUSTER, all("", "nodes"), &["list"], "cordons, holds and verified boots"),
+    (CLUSTER, all("apps", "daemonsets"), &["list"], "kured's lock, and whether kured queries maint"),
     (IN_OWN, all("", "configmaps"), &["get", "list"], "halt, state and configuration"),
-    (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get"], "who leads"),
+    (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get"], "the current leader"),
 ];
 
-/// Beyond what a viewer has.
+/// In addition to the viewer's permissions.
 const OPERATOR: &[Row] = &[
     (
         CLUSTER,
         all(names::GROUP, "maintenances"),
         &["create", "patch"],
-        "ask for a run, say a word in it; with deploy/actions a record can start a privileged pod",
+        "request and control runs; with deploy/actions, a Maintenance can start a privileged pod",
     ),
     (
         CLUSTER,
         all("", "nodes"),
         &["patch"],
-        "hold and release a node; RBAC cannot narrow it to an annotation, so it also cordons, labels and taints",
+        "hold and release nodes; RBAC cannot restrict patch to an annotation, so this also allows cordons, \
+         labels and taints",
     ),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["patch"], "accept a post-check that is not clear"),
-    (IN_OWN, all("", "configmaps"), &["create"], "the first halt; RBAC cannot narrow create to a name"),
+    (IN_OWN, all("", "configmaps"), &["create"], "the first halt; RBAC cannot restrict create by name"),
     (IN_OWN, named("", "configmaps", &[names::CONTROL_CONFIG_MAP]), &["patch"], "halt and unhalt"),
 ];
 
-/// Every right, in the order of the manifests.
+/// Returns all permissions, in manifest order.
 #[must_use]
 pub fn permissions() -> Vec<Permission> {
     let mut permissions = Vec::new();
@@ -257,8 +275,8 @@ pub fn permissions() -> Vec<Permission> {
     permissions
 }
 
-/// What the sources list. Kinds of which only some namespaces are read are granted in all: which ones is a setting, and
-/// a kind whose namespace does not exist (Longhorn's) could not be granted there. ConfigMaps are the exception.
+/// The `list` permissions for all sources. They are cluster-wide even if only some namespaces are read, because those
+/// namespaces are configurable and might not exist (Longhorn's, for example). ConfigMaps are the exception.
 fn reads() -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for SourceSpec { group, resource, namespaces, .. } in SOURCES {
@@ -266,7 +284,7 @@ fn reads() -> Vec<Row> {
             Namespaces::Own => IN_OWN,
             _ => CLUSTER,
         };
-        let row: Row = (scope, all(group, resource), &["list"], "what the gates read");
+        let row: Row = (scope, all(group, resource), &["list"], "read by the gates");
         if !rows.contains(&row) {
             rows.push(row);
         }
@@ -274,7 +292,7 @@ fn reads() -> Vec<Row> {
     rows
 }
 
-/// The roles and bindings of a folder, as YAML.
+/// Returns the roles and bindings of a component as YAML.
 #[must_use]
 pub fn manifest(component: DeployComponent) -> String {
     manifest::text(component)
@@ -329,7 +347,7 @@ mod tests {
 
     #[test]
     fn user_roles_cover_their_subcommands() {
-        // Account, verb, resource, wanted.
+        // Account, verb, resource, expected.
         let rows = [
             (Account::Viewer, "list", "maintenances", true),
             (Account::Viewer, "patch", "maintenances", false),

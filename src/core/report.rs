@@ -1,6 +1,6 @@
 //! What the service reports: Events, conditions, notifications, window reports and the progress of a run.
 //!
-//! A report is made from findings that were really given; nothing here judges again.
+//! Reports only present existing findings and evaluate nothing themselves.
 
 pub(crate) mod conditions;
 pub mod delivery;
@@ -11,10 +11,8 @@ mod follow;
 pub mod kured;
 #[cfg(test)]
 mod testing;
-mod time;
 mod window;
 
 pub use findings::FindingReport;
 pub use follow::{Follow, waits_for_done};
-pub use time::length;
 pub use window::{WindowInput, WindowVerdict, is_ready_to_report, schedule, window_report, window_report_name};

@@ -1,4 +1,4 @@
-//! How much the tests try: a fixed sample by default, and everything when compiled with `MAINT_TEST_FULL=1`.
+//! Test sample sizes. Tests use a fixed sample by default, and the full size when compiled with `MAINT_TEST_FULL=1`.
 
 use proptest::test_runner::{Config, RngSeed};
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 pub struct LabelSelector {
     /// Every label must have this value.
     pub match_labels: BTreeMap<String, String>,
-    /// Every expression must hold: key, operator, values.
+    /// Expressions that must all match: key, operator and values.
     pub expressions: Vec<(String, String, Vec<String>)>,
 }
 

@@ -1,13 +1,12 @@
-//! What the leader remembers in ConfigMap `maint-state`: API servers that were good, the last green matrix, and since
-//! when findings about the cluster are so. Pure: from what is there and what was seen to what is written, or nothing.
+//! The state that the leader persists in the ConfigMap `maint-state`: known good API servers, the last healthy matrix,
+//! and when cluster-wide findings first appeared. This module is pure and only computes what to write.
 //!
-//! - Keys that this version does not know are left alone; each write names only the keys that it changes.
-//! - A key that cannot be read is reported, and replaced only by what was proven from live reads; until then it stays
-//!   as it is, and whoever rests on it goes on to call it unknown.
-//! - The term of the writing leader is part of it, and a new leader writes its own first: what an old one still has on
-//!   its way then conflicts, as it does in records.
-//! - An API server is remembered once it was ready, and forgotten only when its Node is gone: one that loses its label,
-//!   or its entry in the EndpointSlice, is missed.
+//! - Each write contains only the changed keys, so keys unknown to this version are preserved.
+//! - An unreadable key is reported, and replaced only by data verified from live reads. Until then, checks that depend
+//!   on it report unknown.
+//! - A new leader writes its term first, so that an in-flight write by the previous leader conflicts.
+//! - An API server is recorded once it is ready and removed only when its Node is deleted. A server that loses its
+//!   label or its EndpointSlice entry is therefore still expected.
 
 mod document;
 mod observed;
@@ -27,35 +26,35 @@ pub use document::{HealthyMatrix, SinceEntry, parse_api_servers};
 pub use observed::{ObservedGate, ObservedServers, ObservedState};
 pub use since::{FindingTimes, fill_since_from_request};
 
-/// The time of the last green matrix is written anew at most this often while nothing else of it changes, in seconds.
+/// Minimum interval, in seconds, between writes that only update the time of the last healthy matrix.
 const MATRIX_REFRESH_SECONDS: i64 = 600;
 
-/// A key that is there and cannot be understood.
+/// A key whose value cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("ConfigMap {}: data.{key} cannot be read: {problem}", names::STATE_CONFIG_MAP)]
+#[error("ConfigMap {}: cannot read data.{key}: {problem}", names::STATE_CONFIG_MAP)]
 pub struct UnreadableKey {
     /// The key.
     pub key: &'static str,
     /// What is wrong with it.
     pub problem: String,
-    /// Its text, for the log: whoever wrote it may want it back.
+    /// The raw value. It is logged so that it can be restored.
     pub text: String,
     /// Whether this decision replaces it.
     pub replaced: bool,
 }
 
-/// What is to be done about the ConfigMap.
+/// The update to apply to the ConfigMap.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Decision {
-    /// Keys to be written, with their new text; empty where nothing changed.
+    /// The keys to write and their new values; empty if nothing changed.
     pub data: BTreeMap<&'static str, String>,
-    /// Keys that cannot be understood.
+    /// The keys that cannot be parsed.
     pub unreadable: Vec<UnreadableKey>,
-    /// A later leader has written it: ours is over.
+    /// Whether a leader with a higher term has written the ConfigMap, which ends the current term.
     pub superseded: bool,
 }
 
-/// Decides what is written over `old` (empty where there is no ConfigMap yet).
+/// Computes the update to `old`, which is empty if the ConfigMap does not exist yet.
 #[must_use]
 pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i64, now: Timestamp) -> Decision {
     let mut change = Change { old, decision: Decision::default() };
@@ -70,7 +69,7 @@ pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i6
     change.decision
 }
 
-/// The data of ConfigMap `maint-state`, where it was read and is there.
+/// Returns the data of the ConfigMap `maint-state`, if it was read and exists.
 #[must_use]
 pub fn data_of<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a BTreeMap<String, String>> {
     let own = |at: &str| at == settings.namespace || at.is_empty();
@@ -79,7 +78,8 @@ pub fn data_of<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a BTreeMap
     map.map(|map| &map.data)
 }
 
-/// The term of the leader that wrote it last. The next one must be higher, even if somebody deleted Lease and records.
+/// Returns the term of the last writer. The next term must be higher, even if the Lease and all Maintenances were
+/// deleted.
 #[must_use]
 pub fn term_of(facts: &Facts, settings: &Settings) -> Option<i64> {
     parse_term(data_of(facts, settings)?.get(names::STATE_TERM_KEY)?).ok()
@@ -93,7 +93,7 @@ fn parse_term(text: &str) -> Result<i64, String> {
     }
 }
 
-/// What a key holds.
+/// The parsed value of a key.
 enum Key<T> {
     Missing,
     Known(T),
@@ -135,7 +135,7 @@ fn servers(change: &mut Change<'_>, observed: &ObservedState) {
     let Some(seen) = &observed.servers else { return };
     let next = match known {
         Key::Unreadable => match &seen.complete {
-            // The labels of the nodes and the API servers' own entries agree: that is proof enough to begin anew.
+            // The node labels and the EndpointSlice agree, which is enough to rebuild the list.
             Some(complete) => complete.clone(),
             None => return,
         },
@@ -144,7 +144,7 @@ fn servers(change: &mut Change<'_>, observed: &ObservedState) {
             let before = known.clone();
             known.extend(seen.ready.clone());
             known.retain(|name, address| seen.may_still_exist(name, address));
-            // Nothing at all is no answer: the last ones that were good stay expected.
+            // Never store an empty list. The last known good servers stay expected.
             if known.is_empty() { before } else { known }
         }
     };

@@ -19,12 +19,12 @@ pub(crate) fn excerpt(text: &str) -> String {
     tail(&words.collect::<Vec<_>>().join(" "), EXCERPT_CHARS)
 }
 
-/// Text from the cluster without anything that steers a terminal: control characters become `\u{..}`.
+/// Makes text from the cluster safe for a terminal by escaping control characters as `\u{..}`.
 #[must_use]
 pub fn sanitize(text: &str) -> String {
     text.chars()
         .flat_map(|c| {
-            // Right-to-left overrides and their like reorder what is read, so they are shown as escapes too.
+            // Bidirectional overrides and similar characters reorder the displayed text, so they are escaped too.
             let steers = c.is_control()
                 || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
             if steers { c.escape_default().collect::<Vec<_>>() } else { vec![c] }

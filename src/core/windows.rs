@@ -1,17 +1,14 @@
-//! Windows: when unattended runs may start, as pure functions of windows and an instant.
+//! Maintenance windows: pure functions that compute when unattended runs may start.
 //!
-//! A window opens at its start on each of its days and stays open for its length. It is open at T if it opened at an S
-//! not after T and T comes before its end. Midnight is nothing special: `days = ["fri"]`, `start = "22:00"`,
-//! `duration = "6h"` is open on Saturday from 00:00 to 04:00 and belongs to Friday; a window that is judged by the
-//! weekday of T instead would be open on Friday from 00:00 on. Windows that overlap or touch are one stretch. What was
-//! missed is not caught up: the next opening is the next one of the calendar.
+//! A window opens at its start time on each of its days and stays open for its duration, also past midnight. With `days
+//! = ["fri"]`, `start = "22:00"` and `duration = "6h"`, Saturday 00:00 to 04:00 belongs to Friday's occurrence, and
+//! Friday morning is closed. Overlapping or adjacent windows form one open period. Missed occurrences are not made up.
 //!
-//! When clocks change, a start or an end that does not exist is as much later as the clocks are set forward, and one
-//! that exists twice is the earlier (RFC 5545, and jiff's "compatible"). `duration` is time that passes; `end` is read
-//! off the clock, so that such a window is an hour shorter or longer in those nights.
+//! At a daylight saving change, a start or end that does not exist moves forward by the size of the gap. One that
+//! exists twice uses the earlier instant (RFC 5545, "compatible" in jiff). `duration` is elapsed time. `end` is
+//! wall-clock time, so a window with `end` is an hour shorter or longer on those nights.
 //!
-//! `opening` is the one place that knows how a rule makes openings. Rules in cron notation and blackouts
-//! have their place there: they add and take away openings, and nothing else here has to know of them.
+//! Only the `occurrence` module expands a window into occurrences.
 
 mod occurrence;
 mod state;

@@ -1,7 +1,7 @@
-//! The canary's program: asks one DNS server for one name many times, over UDP and TCP, and counts what is lost.
+//! The DNS canary. It queries one server for one name many times over UDP and TCP, and counts the failures.
 //!
-//! Nothing is repeated, cached or tried elsewhere: that is how resolvers hide losses. Each query has a socket of its own,
-//! so that a Service spreads them over its endpoints.
+//! It does not retry, cache or fall back, because that is how resolvers hide losses. Each query uses its own socket, so
+//! that a Service spreads the queries over its endpoints.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -15,12 +15,12 @@ use tokio::net::{TcpStream, UdpSocket};
 
 use crate::runtime::Clock;
 
-/// Queries on their way at a time, of each protocol.
+/// Concurrent queries per protocol.
 const IN_FLIGHT: usize = 10;
-/// Bytes that are read of a datagram; without EDNS an answer has 512 at most.
+/// Size of the receive buffer in bytes. Without EDNS, a response has at most 512.
 const DATAGRAM_BYTES: usize = 4096;
 
-/// What became of a query that was not answered with an address, in a word.
+/// A short label for why a query did not return an address.
 struct Loss(&'static str);
 
 const MALFORMED: Loss = Loss("malformed");
@@ -37,9 +37,9 @@ impl From<io::Error> for Loss {
     }
 }
 
-/// What was to be asked for is no DNS name.
+/// The name to resolve is not a valid DNS name.
 #[derive(Debug, thiserror::Error)]
-#[error("`{0}` is no DNS name")]
+#[error("`{0}` is not a valid DNS name")]
 pub struct BadName(String);
 
 #[derive(Clone, Copy)]
@@ -48,7 +48,7 @@ enum Protocol {
     Tcp,
 }
 
-/// One question to one server.
+/// Sends one DNS question to one server.
 pub struct Canary<'a> {
     server: SocketAddr,
     question: Question<'a>,
@@ -56,7 +56,7 @@ pub struct Canary<'a> {
     clock: Clock,
 }
 
-/// The server that the text of a `resolv.conf` names first: in a pod the DNS Service, or the node's cache.
+/// Returns the first nameserver in a `resolv.conf`. In a pod, this is the DNS Service or the node-local cache.
 #[must_use]
 pub fn first_nameserver(resolv_conf: &str) -> Option<SocketAddr> {
     let named = resolv_conf.lines().find_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next())?;
@@ -64,14 +64,14 @@ pub fn first_nameserver(resolv_conf: &str) -> Option<SocketAddr> {
 }
 
 impl<'a> Canary<'a> {
-    /// Asks for the address of `name` in the family of the server's own, and waits `limit` for each answer.
+    /// Creates a canary that resolves `name` in the server's address family, with `limit` as the timeout per query.
     pub fn new(server: SocketAddr, name: &'a str, limit: Duration, clock: Clock) -> Result<Self, BadName> {
         let name = Name::new(name).map_err(|_| BadName(name.to_owned()))?;
         let kind = if server.is_ipv4() { TYPE::A } else { TYPE::AAAA };
         Ok(Self { server, question: Question::new(name, kind.into(), CLASS::IN.into(), false), limit, clock })
     }
 
-    /// Asks so many times over each protocol.
+    /// Sends `queries` queries over each protocol.
     pub async fn run(&self, queries: u16) -> CanaryResult {
         let (udp, tcp) = tokio::join!(self.count(Protocol::Udp, queries), self.count(Protocol::Tcp, queries));
         CanaryResult { server: self.server.to_string(), udp, tcp }
@@ -112,7 +112,8 @@ impl<'a> Canary<'a> {
             let mut response = vec![0; DATAGRAM_BYTES];
             let length = socket.recv(&mut response).await?;
             response.truncate(length);
-            // The id comes first. Another one may be a late answer to whoever had this port before: ours can still come.
+            // The ID is in the first two bytes. A mismatch may be a late response to an earlier user of this port, so
+            // keep waiting.
             if response.get(..2) == query.get(..2) {
                 return Ok(response);
             }
@@ -130,7 +131,7 @@ impl<'a> Canary<'a> {
     }
 
     fn check_response(&self, id: u16, response: &[u8]) -> Result<(), Loss> {
-        // Asked of the header alone, since the rest may be cut anywhere. One address always fits.
+        // Check the header first, because a truncated body may not parse. One address always fits.
         let header = response.first_chunk::<12>().ok_or(MALFORMED)?;
         if header_buffer::has_flags(header, PacketFlag::TRUNCATION).unwrap_or(false) {
             return Err(Loss("truncated"));

@@ -1,7 +1,7 @@
-//! The expressions of custom gates: compiled and evaluated on a thread of their own, within limits.
+//! Compiles and evaluates the CEL expressions of custom gates, with time and memory limits.
 //!
-//! Parser and interpreter recurse, so the thread has a large stack; a panic there ends that thread alone. Nothing can
-//! end a thread from outside, so the expression is made to end itself (`program`).
+//! The parser and the interpreter recurse, so they run on a dedicated thread with a large stack. A panic ends only that
+//! thread. A thread cannot be killed, so `program` instruments the expression to stop itself.
 
 mod program;
 #[cfg(test)]
@@ -19,24 +19,24 @@ use maint_core::matrix::classify::one_line;
 
 use program::{Budget, Program};
 
-/// Address space, of which only what is used is memory.
+/// The stack reserves address space. Only the part in use takes memory.
 const STACK_BYTES: usize = 128 * 1024 * 1024;
-/// For compiling: the parser builds its tables at its first use.
+/// Time limit for compiling. The parser builds its tables on first use.
 const COMPILE_LIMIT: Duration = Duration::from_secs(10);
-/// For all objects of one gate together.
+/// Time limit for evaluating all objects of one gate.
 const EVALUATE_LIMIT: Duration = Duration::from_secs(1);
 
 type Failure = (FailureKind, String);
 
-/// Compiles an expression, for the check of a configuration.
+/// Compiles an expression to validate a configuration.
 ///
 /// # Errors
-/// What is wrong with it, as the rest of a sentence about it.
+/// The problem, worded to follow "the expression".
 pub fn check(gate: &Cel) -> Result<(), String> {
     evaluate(gate, Vec::new(), COMPILE_LIMIT, &Budget::default()).map(drop).map_err(|(_, why)| why)
 }
 
-/// What an expression says of the objects of its kind that it selects.
+/// Evaluates an expression on the listed objects that the gate selects.
 pub async fn evaluate_gate(gate: Cel, listed: Listed<AnyObject>) -> Observation<CustomResult> {
     match listed {
         Observation::NotAsked => Observation::NotAsked,
@@ -52,9 +52,12 @@ pub async fn evaluate_gate(gate: Cel, listed: Listed<AnyObject>) -> Observation<
     }
 }
 
-/// A part of a list proves nothing.
+/// The failure for a list that exceeds the limit. Evaluating part of it would be inconclusive.
 pub(crate) fn too_many(gate: &Cel) -> Failure {
-    (FailureKind::Partial, format!("more than {MAX_ITEMS} {}; narrow them by namespace or labels", gate.selection()))
+    (
+        FailureKind::Partial,
+        format!("more than {MAX_ITEMS} {}; narrow the selection by namespace or labels", gate.selection()),
+    )
 }
 
 fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> Result<CustomResult, Failure> {
@@ -62,7 +65,7 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
     for item in items {
         match item {
             Item::Good(mut object) if gate.selects(&object.metadata) => {
-                // Items of a list have these in some answers and not in others.
+                // List items have these fields in some responses but not in others.
                 object.value["apiVersion"] = gate.api_version.as_str().into();
                 object.value["kind"] = kind.into();
                 objects.push((object.name(kind), value_of(object.value)));
@@ -83,7 +86,7 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
     if objects.len() > MAX_ITEMS {
         return Err(too_many(gate));
     }
-    // Whatever is said of all of nothing is true.
+    // An empty selection would pass trivially.
     if objects.is_empty() && !gate.allow_empty {
         return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new(gate.selection(), "count", "0", ">= 1"))]);
     }
@@ -94,7 +97,7 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
     evaluate(gate, objects, limit, &Budget::default()).map_err(|(kind, why)| (kind, format!("the expression {why}")))
 }
 
-/// Compiles, and evaluates for each of the named values.
+/// Compiles the expression and evaluates it for each named value.
 fn evaluate(
     gate: &Cel,
     subjects: Vec<(String, Value)>,
@@ -107,7 +110,7 @@ fn evaluate(
     };
     let (source, shared) = (gate.expression.clone(), budget.clone());
     let ((compiled_tx, compiled), (answer_tx, answer)) = (mpsc::channel(), mpsc::channel());
-    // Sending fails only where nobody waits any more.
+    // A send fails only if the caller has stopped waiting.
     let work = move || match Program::compile(&source, variable, &shared) {
         Err(why) => drop(compiled_tx.send(Err(why))),
         Ok(mut program) => {
@@ -117,19 +120,23 @@ fn evaluate(
         }
     };
     let thread = std::thread::Builder::new().name("cel".to_owned()).stack_size(STACK_BYTES);
-    thread.spawn(work).map_err(|error| (FailureKind::Server, format!("got no thread: {error}")))?;
+    thread
+        .spawn(work)
+        .map_err(|error| (FailureKind::Server, format!("could not be run: cannot start a thread: {error}")))?;
     let gave_up = |error, limit: Duration| {
         budget.revoke();
         match error {
-            RecvTimeoutError::Timeout => (FailureKind::Timeout, format!("takes more than {} s", limit.as_secs())),
-            RecvTimeoutError::Disconnected => (FailureKind::Server, "made the interpreter fail".to_owned()),
+            RecvTimeoutError::Timeout => {
+                (FailureKind::Timeout, format!("timed out after {}", maint_core::text::duration(limit.as_secs())))
+            }
+            RecvTimeoutError::Disconnected => (FailureKind::Server, "crashed the interpreter".to_owned()),
         }
     };
     let compiled = compiled.recv_timeout(COMPILE_LIMIT).map_err(|error| gave_up(error, COMPILE_LIMIT))?;
     compiled.map_err(|why| (FailureKind::Server, one_line(&why)))?;
     let answer = answer.recv_timeout(limit).map_err(|error| gave_up(error, limit))?;
     if budget.is_spent() {
-        return Err((FailureKind::Partial, format!("handles more than {} MiB of values", Budget::BYTES >> 20)));
+        return Err((FailureKind::Partial, format!("processes more than {} MiB of data", Budget::BYTES >> 20)));
     }
     Ok(answer)
 }
@@ -143,19 +150,19 @@ fn to_failure(name: String, result: Result<Value, ExecutionError>) -> Option<(Re
     match result {
         Ok(Value::Bool(true)) => None,
         Ok(Value::Bool(false)) => of_expression(Reason::CustomGateFalse, "false"),
-        Ok(_) => of_expression(Reason::ObservationMalformed, "neither true nor false"),
+        Ok(_) => of_expression(Reason::ObservationMalformed, "not a boolean"),
         Err(ExecutionError::NoSuchKey(key)) => absent(format!("field {key}")),
-        Err(ExecutionError::IndexOutOfBounds(_)) => absent("an entry of a list".to_owned()),
-        // The interpreter's own words have the operands in them, which may be whole objects.
+        Err(ExecutionError::IndexOutOfBounds(_)) => absent("a list entry".to_owned()),
+        // The interpreter's message contains the operands, which may be entire objects.
         Err(ExecutionError::UnsupportedBinaryOperator(operator, left, right)) => of_expression(
             Reason::ObservationMalformed,
-            &format!("in error: no `{operator}` of {} and {}", left.type_of(), right.type_of()),
+            &format!("invalid (`{operator}` is not defined for {} and {})", left.type_of(), right.type_of()),
         ),
-        Err(error) => of_expression(Reason::ObservationMalformed, &format!("in error: {error}")),
+        Err(error) => of_expression(Reason::ObservationMalformed, &format!("invalid ({error})")),
     }
 }
 
-/// As Kubernetes means it: whole numbers are signed, so that `replicas + 1` works, and a field that is null is not set.
+/// Converts JSON as Kubernetes does. Integers are signed, so that `replicas + 1` works, and a null field is unset.
 fn value_of(json: serde_json::Value) -> Value {
     use serde_json::Value as Json;
     match json {

@@ -1,8 +1,7 @@
-//! Clients of the Kubernetes API: one for calls, and one for each API server's own address, which makes a connection
-//! of its own for each request.
+//! Kubernetes API clients: a general one, and one per API server address that opens a new connection for each request.
 //!
-//! Neither retries by itself (kube's default would wait minutes on a 429 or 503), both have short limits, and both
-//! verify certificates always.
+//! All clients have short timeouts and always verify certificates. They do not retry, because kube's default would wait
+//! minutes on a 429 or 503.
 
 mod access;
 mod error;
@@ -19,8 +18,8 @@ pub use failover::{EndpointAttempt, Failover, Rotation};
 pub use fetch::{Fetch, HttpFetch};
 pub use transport::{Failure, FailureClass, NoToken, classify};
 
-/// Installs the one TLS provider of the workspace. Clients cannot be built before; more than once does no harm.
+/// Installs the workspace's TLS provider. Call it before building a client. Repeated calls are harmless.
 pub fn install_crypto_provider() {
-    // The only error is that one is installed already, and it is this one: no other is compiled in.
+    // This fails only if a provider is already installed, and no other provider is compiled in.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }

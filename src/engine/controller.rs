@@ -1,9 +1,9 @@
-//! The drivers: one task for each run in flight, under a lease.
+//! The leader's controller. It runs one reconciler task for each Maintenance that needs work.
 //!
-//! A driver loops: read the record, read facts, decide ([`maint_core::plan::step`]), write the record, act, wait. It
-//! remembers nothing that matters: the next leader starts it anew and goes on with the same outcome. The controller
-//! only starts drivers and wakes them. While a node is drained, who goes next is chosen more often than the rest of
-//! the world is looked at (`runbooks/decisions/0016-light-looks.md`).
+//! A reconciler reads its Maintenance and the facts, decides ([`maint_core::plan::step`]), writes the status, applies
+//! the effects and waits. It keeps no essential state, so a new leader continues with the same result. The manager only
+//! starts and wakes reconcilers. During a drain, partial refreshes select the next pods between full refreshes
+//! (decision 0016).
 
 mod cached_facts;
 mod dns;

@@ -1,7 +1,7 @@
-//! The only place that changes nodes, pods, records' status: every write here is fenced by a lease.
+//! All changes to nodes, pods and Maintenance status. Every write is fenced by the Lease.
 //!
-//! Each act is one request that carries what makes it void when the world has moved on: a resourceVersion, a uid, a
-//! fixed name. Repeating an act is harmless.
+//! Each effect is one request with a precondition (a resourceVersion, a UID or a fixed name), so it fails if the
+//! cluster has changed. Repeating an effect is harmless.
 
 mod action_pod;
 mod call;
@@ -41,17 +41,17 @@ pub use state::StateWrite;
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
-/// Path of the records.
+/// The API path of Maintenances.
 pub const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
 
-/// Writes through calls to the API: those of a kube client, or of whatever answers alike.
+/// Performs fenced writes through [`Calls`], backed by a kube client or a fake.
 pub struct KubeFenced<C = KubeCalls> {
     calls: C,
     settings: Settings,
 }
 
 impl KubeFenced {
-    /// A writer. The client must not retry by itself.
+    /// Creates a writer. The client must have retries disabled.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock, settings: Settings) -> Self {
         Self::with_calls(KubeCalls::new(client, clock), settings)
@@ -59,7 +59,7 @@ impl KubeFenced {
 }
 
 impl<C> KubeFenced<C> {
-    /// A writer through these calls.
+    /// Creates a writer that uses `calls`.
     #[must_use]
     pub const fn with_calls(calls: C, settings: Settings) -> Self {
         Self { calls, settings }
@@ -75,12 +75,12 @@ impl<C: Calls> KubeFenced<C> {
         form: BodyFormat,
         body: Value,
     ) -> Result<Arc<Value>, WriteError> {
-        // The lease must outlive the longest time that this request can be on its way.
+        // The Lease must outlast the timeout of this request.
         guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
         let response = self.calls.call(method.clone(), path, form, body).await;
         match &response {
-            Ok(_) => tracing::debug!(%method, path, "wrote"),
-            Err(error) => tracing::info!(%method, path, category = error.category(), %error, "did not write"),
+            Ok(_) => tracing::debug!(%method, path, "write succeeded"),
+            Err(error) => tracing::info!(%method, path, category = error.category(), %error, "write failed"),
         }
         response
     }
@@ -88,7 +88,7 @@ impl<C: Calls> KubeFenced<C> {
     async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Pod) -> Result<(), WriteError> {
         let path = format!("/api/v1/namespaces/{namespace}/pods?fieldManager=maint");
         match self.call(guard, Method::POST, &path, BodyFormat::Json, json!(pod)).await {
-            // It is there already: its name is the record's, so it is ours.
+            // The pod already exists. Its name derives from the Maintenance, so it belongs to this run.
             Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
             Err(error) => Err(error),
         }
@@ -135,7 +135,7 @@ impl<C: Calls> Fenced for KubeFenced<C> {
         let name = record.metadata.name.as_deref().unwrap_or_default();
         let path = format!("{RECORDS}/{name}/status?fieldManager=maint");
         let response = self.call(guard, Method::PUT, &path, BodyFormat::Json, body).await?;
-        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("invalid response: {error}")))
     }
 
     async fn write_state(&self, guard: &LeaseGuard, write: &StateWrite) -> Result<(), WriteError> {
@@ -166,8 +166,8 @@ impl<C: Calls> Fenced for KubeFenced<C> {
                 Err(WriteError::NotFound(_)) => Ok(()),
                 other => other.map(drop),
             },
-            // Each has an answer of its own, which is not to be lost.
-            Effect::Evict(_) => Err(WriteError::Invalid("evictions are sent one by one".to_owned())),
+            // Evictions go through `evict`, so that no response is lost.
+            Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::CreateActionPod { name, node, boot_id } => {
                 let pod = action_pod::manifest(&self.settings.action.pod, name, node, boot_id);
                 self.create_pod(guard, &self.settings.action.pod.namespace, pod).await
@@ -197,7 +197,8 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Effect::SetLock(set) => {
                 let path = kured_lock::path(set);
                 match self.call(guard, Method::PATCH, &path, BodyFormat::Patch, kured_lock::patch(set)).await {
-                    // The API server says this for a failed `test`, with no detail: somebody wrote first.
+                    // The API server returns this, without details, for a failed `test`. It means that another client
+                    // wrote first.
                     Err(WriteError::Invalid(message)) => Err(WriteError::Conflict(message)),
                     other => other.map(drop),
                 }

@@ -1,9 +1,9 @@
-//! Leadership: one of several replicas acts, and everything that it does to the cluster is guarded by its Lease.
+//! Leader election. One replica acts, and its Lease guards every change that it makes to the cluster.
 //!
-//! `maint_core::election` decides; this module sends its requests and keeps its promises in time. The guard
-//! ([`LeaseGuard`]) is asked before each guarded call. When the Lease is lost, its token is cancelled at once and
-//! [`Leadership::Lost`] is shown: guarded work stops, and the process ends. A replica that wants others to lead (its
-//! own node is to be rebooted) abstains, stops its guarded work and releases.
+//! `maint_core::election` makes the decisions, and this module performs the requests and timers. [`LeaseGuard`] is
+//! checked before each guarded call. When the Lease is lost, the guard's token is cancelled immediately, the state
+//! becomes [`Leadership::Lost`], and the process exits. To hand over before its own node reboots, a replica abstains,
+//! stops its guarded work and releases the Lease.
 
 mod elector;
 mod guard;

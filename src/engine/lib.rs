@@ -1,10 +1,14 @@
-//! The I/O of maint: the only part with a runtime, clients and a clock.
+//! maint's I/O layer, the only part with a runtime, clients and a clock.
 //!
-//! `runtime` is the one place for time, tasks and randomness; `ports` are the traits towards the cluster; `client`
-//! builds kube clients; `observe` turns answers into facts; `probe` asks every API server for every kubelet; `lead`
-//! holds the Lease; `execute` does what the plan asks, fenced by it; `drive` runs one task for each run in flight;
-//! `request` asks for things as a person may; `deliver` takes messages out; `serve` puts a replica together.
-//! `cel` evaluates the expressions of custom gates, on threads of their own; `canary` is what the canary's pod runs.
+//! - `runtime`: time, tasks and randomness.
+//! - `ports`, `client`: the traits for cluster access, and the kube clients.
+//! - `observe`, `probe`: read facts, and probe each path from an API server to a kubelet.
+//! - `leader`, `execute`: leader election, and the writes that the Lease fences.
+//! - `controller`: one reconciler for each run.
+//! - `request`: the writes that a user may make.
+//! - `notify`: notifications, Events and metrics.
+//! - `serve`: assembles a replica.
+//! - `cel`, `canary`: the expressions of custom gates, and the program of the canary pod.
 
 pub mod canary;
 pub mod cel;

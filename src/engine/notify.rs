@@ -1,7 +1,7 @@
-//! Messages to people and programs: from the outboxes of records to receivers, at least once.
+//! Delivers notifications from outboxes to receivers, at least once. It also posts Events and exports metrics.
 //!
-//! Delivering never blocks or fails a run: outboxes are handed over without waiting, and results come back through a
-//! channel to the records' only writer. What is sent when is decided in `maint_core::report::delivery`.
+//! Delivery never blocks or fails a run. Outboxes are submitted without waiting, and results return through a channel
+//! to the only writer of each object. `maint_core::report::delivery` decides what to send and when.
 
 mod client;
 mod events;

@@ -1,7 +1,7 @@
-//! Reads the cluster into facts: lists page by page, API servers at their own addresses, the matrix.
+//! Reads the cluster into facts: paginated lists, the readiness of each API server, and the matrix.
 //!
-//! One failing source never stops the others, no failure is retried here, and every fact carries the instant before its
-//! first request, so that no answer looks fresher than it is.
+//! A failing source does not affect the others, and failures are not retried here. Each fact is timestamped before its
+//! first request, so it never appears newer than it is.
 
 mod agents;
 mod alerts;
@@ -37,15 +37,14 @@ pub use api_servers::{ServerClient, check_servers};
 pub use expected::{ExpectedServer, Origin, expected};
 pub use reader::{KubeReader, PAGE_LIMIT};
 
-/// Sources that are read at a time.
+/// Number of sources read concurrently.
 const CONCURRENT_SOURCES: usize = 8;
-/// What the probes rest on is read again afterwards if it is older than this, in seconds: a large sweep must not
-/// leave stale lists behind.
+/// The lists that the probes depend on are read again if the sweep took longer than this many seconds.
 const REUSE_SECONDS: u64 = 5;
-/// The same for the answers of API servers and custom gates, which may be older and cost more.
+/// The same threshold for API server readiness and custom gates, which cost more and may be older.
 const LONG_SWEEP_SECONDS: u64 = 30;
 
-/// Reads a live cluster (or anything that answers like one).
+/// Reads a live or simulated cluster.
 #[derive(Debug)]
 pub struct Observer<R, S, F = HttpFetch> {
     reader: R,
@@ -57,13 +56,13 @@ pub struct Observer<R, S, F = HttpFetch> {
 }
 
 impl<R: Reader, S: Servers> Observer<R, S> {
-    /// An observer. Its prober remembers which paths hung, so keep one observer for as long as possible.
+    /// Creates an observer. Reuse it, because its prober remembers which paths hung.
     pub fn new(reader: R, servers: S, settings: Arc<Settings>, clock: Clock) -> Self {
         let prober = Prober::with_period(clock.clone(), settings.matrix.period());
         Self { reader, servers, settings, clock, prober, fetch: HttpFetch::default() }
     }
 
-    /// The same with another way to what lies beside the API.
+    /// Replaces the client for requests outside the Kubernetes API.
     pub fn with_fetch<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
         let Self { reader, servers, settings, clock, prober, .. } = self;
         Observer { reader, servers, settings, clock, prober, fetch }
@@ -71,13 +70,12 @@ impl<R: Reader, S: Servers> Observer<R, S> {
 }
 
 impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
-    /// How long probe `pod-log` still waits before it first asks, if a reading has made it wait. Until then the matrix is
-    /// unknown.
+    /// Returns the remaining initial delay of the `pod-log` probe, if any. The matrix is unknown until it ends.
     pub fn first_probe_in(&self) -> Option<Duration> {
         self.prober.first_probe_in()
     }
 
-    /// Reads the listed sources into the facts; all others are left as they are.
+    /// Reads `sources` into the facts and leaves the other facts unchanged.
     async fn lists(&self, sources: &BTreeSet<SourceId>, filter: NodeFilter<'_>, facts: &mut Facts) {
         let permits = Semaphore::new(CONCURRENT_SOURCES);
         let mut lists = Lists { observer: self, sources, filter, permits: &permits, reads: Vec::new() };
@@ -85,7 +83,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         join_in_order(lists.reads).await;
     }
 
-    /// Reads the lists of which other facts tell how much is needed.
+    /// Reads the lists whose selectors depend on other facts.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, facts: &mut Facts) {
         let selected = sources.iter().map(|id| (*id, follow_up::selections(*id, facts, &self.settings))).collect();
         let mut lists = FollowUps { reader: &self.reader, clock: &self.clock, selected, reads: Vec::new() };
@@ -93,7 +91,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         join_in_order(lists.reads).await;
     }
 
-    /// Asks the expected API servers, and sweeps the matrix if it is wanted.
+    /// Checks the expected API servers, and sweeps the matrix if requested.
     async fn probe(&self, wanted: &Wanted, facts: &mut Facts) {
         let at = self.clock.now();
         let expected = match expected(facts, &self.settings) {
@@ -115,7 +113,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         facts.api_servers = Observation::Known { value, at };
     }
 
-    /// Sweeps by the probe of the settings.
+    /// Sweeps the matrix with the configured probe.
     async fn sweep(
         &self,
         servers: &[ServerClient<S::Client>],
@@ -138,7 +136,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
 impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     async fn observe(&self, wanted: &Wanted) -> Facts {
-        // First, so that waiting for somebody else's server makes no fact of the cluster older.
+        // Custom gates go first, so that a slow external server does not age the cluster facts.
         let mut facts = Facts { custom: Box::pin(self.custom(wanted)).await, ..Facts::default() };
         let mut sources = wanted.with_dependencies();
         if wanted.needs_probes() {
@@ -174,7 +172,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
             facts.network_agent_pods =
                 agents::read(&self.reader, &self.clock, spec, selectors, |pod: &Pod| &pod.metadata).await;
         }
-        // Where there is no cluster of CloudNativePG nobody asks for its pods, and nobody lists them.
+        // List CloudNativePG pods only if a CloudNativePG cluster exists.
         if cnpg && facts.cnpg_clusters.known().is_some_and(|clusters| !clusters.is_empty()) {
             let row = list::ListRequest { spec: &Pod::CNPG, filter };
             facts.cnpg_pods = list::read(&self.reader, &self.clock, &self.settings, row).await;
@@ -186,7 +184,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     async fn observe_around(&self, wanted: &Wanted) -> Facts {
         let dependent = [SourceId::KuredPods, SourceId::CnpgPods, SourceId::NetworkAgentPods, SourceId::Alerts];
         if wanted.needs_probes() || dependent.iter().any(|source| wanted.sources.contains(source)) {
-            // Those rest on all nodes, on other lists, or on nothing of the API.
+            // These sources depend on all nodes, on other lists, or on servers outside the API.
             return self.observe(wanted).await;
         }
         let mut facts = Facts::default();
@@ -196,23 +194,23 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     }
 }
 
-/// Reads a live cluster by a kubeconfig or a pod's service account.
+/// An observer of a live cluster, configured by a kubeconfig or a pod's service account.
 pub type LiveObserver = Observer<KubeReader, ProbeServers>;
 
 impl LiveObserver {
-    /// Connects, and asks one cheap question, so that a cluster that cannot be asked at all is one clear error.
+    /// Connects and sends one cheap request, so that an unreachable cluster causes one clear error.
     ///
     /// # Errors
-    /// As [`connect`].
+    /// As for [`connect`].
     pub async fn connect(options: &AccessOptions, settings: Arc<Settings>, clock: Clock) -> Result<Self, ClientError> {
         let (access, client) = connect(options, &clock).await?;
         Ok(Self::from_client(client, &access, options, settings, clock))
     }
 
-    /// The same through one API server at its own address, `host:port`.
+    /// Like [`Self::connect`], but through the API server at `host:port`.
     ///
     /// # Errors
-    /// As [`connect_at`].
+    /// As for [`connect_at`].
     pub async fn connect_at(
         options: &AccessOptions,
         address: &str,
@@ -235,14 +233,14 @@ impl LiveObserver {
         Self::new(reader, servers, settings, clock)
     }
 
-    /// Where it reads from, for people: the context and the server.
+    /// Describes the context and the server for display.
     #[must_use]
     pub fn source(&self) -> String {
         self.servers.source()
     }
 }
 
-/// One reading of several lists.
+/// Reads several lists concurrently.
 struct Lists<'a, R, S, F> {
     observer: &'a Observer<R, S, F>,
     sources: &'a BTreeSet<SourceId>,
@@ -258,7 +256,7 @@ impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F>
         }
         let Self { observer, filter, permits, .. } = *self;
         self.reads.push(Box::pin(async move {
-            // The semaphore is never closed; without a permit the source is read all the same.
+            // The semaphore is never closed. The source would be read even without a permit.
             let _permit = permits.acquire().await.ok();
             *into =
                 list::read(&observer.reader, &observer.clock, &observer.settings, list::ListRequest { spec, filter })

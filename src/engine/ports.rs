@@ -1,9 +1,8 @@
-//! What the engine needs from the cluster, as traits: real clients and worlds in memory implement them.
+//! Traits through which the engine reads the cluster. Real clients and the simulator implement them.
 //!
-//! There are two cuts for reading. [`Observe`] is the one that decisions use: sources in, [`Facts`] out. Below it,
-//! [`Reader`] (pages of lists, as facts) and [`Servers`] (each API server at its own address) are what the live
-//! implementation of `Observe` rests on. Neither speaks of text: a simulated world implements both on its own state,
-//! which is what makes masses of nights cheap while the observer itself stays the one of a real cluster.
+//! Decisions use [`Observe`], which turns a set of sources into [`Facts`]. Its live implementation builds on [`Reader`]
+//! (pages of lists) and [`Servers`] (each API server at its own address). Both are typed, so the simulator can skip
+//! serialization and still run the production observer.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -16,25 +15,24 @@ use maint_core::matrix::classify::ProbeResult;
 use crate::client::ClientError;
 use crate::runtime::Clock;
 
-/// What a reading is for.
+/// Selects what an observation reads.
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
-    /// The sources to read; all others stay `NotAsked`, but for those that these rest on (see
-    /// [`Wanted::with_dependencies`]).
+    /// The sources to read. All others stay `NotAsked`, except for dependencies (see [`Wanted::with_dependencies`]).
     pub sources: BTreeSet<SourceId>,
-    /// The node that the question is about. It matters for its pods, and for the matrix: a large one is then asked in
-    /// this node's column and row alone. None asks for the pods of every node and for every pair.
+    /// The target node. Only its pods are read, and a large matrix is probed only in its column and row. `None` reads
+    /// the pods of every node and probes every path.
     pub target: Option<String>,
-    /// Every pair of the matrix is asked although a node is named.
+    /// Probe every path of the matrix even if a target is set.
     pub all_paths: bool,
 }
 
 impl Wanted {
-    /// What the expected API servers and the columns of the matrix are taken from.
+    /// The sources that determine the expected API servers and the matrix columns.
     pub const PROBE_SOURCES: &'static [SourceId] =
         &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::EndpointSlices, SourceId::ApiServers];
 
-    /// The sources, and for a matrix or API servers also those that they rest on.
+    /// Returns the sources together with the sources that they depend on.
     #[must_use]
     pub fn with_dependencies(&self) -> BTreeSet<SourceId> {
         let mut sources = self.sources.clone();
@@ -42,30 +40,30 @@ impl Wanted {
             sources.extend(Self::PROBE_SOURCES);
         }
         if sources.contains(&SourceId::KuredPods) || sources.contains(&SourceId::NetworkAgentPods) {
-            // Only their DaemonSets tell where these pods are.
+            // The DaemonSets provide the namespaces and selectors of these pods.
             sources.insert(SourceId::DaemonSets);
         }
         if sources.contains(&SourceId::CnpgPods) {
-            // Without a cluster its pods are not asked for.
+            // The pods are listed only if a CloudNativePG cluster exists.
             sources.insert(SourceId::CnpgClusters);
         }
         sources
     }
 
-    /// Whether API servers are to be asked at their own addresses.
+    /// Whether the API servers must be queried at their own addresses.
     #[must_use]
     pub fn needs_probes(&self) -> bool {
         self.sources.contains(&SourceId::ApiServers) || self.sources.contains(&SourceId::Matrix)
     }
 }
 
-/// Reads the cluster. The answer is never an error: what could not be read is `Failed` in the facts.
+/// Reads the cluster. This never fails: a source that cannot be read is `Failed` in the facts.
 pub trait Observe: Send + Sync {
-    /// One view of the cluster, as fresh as it can be had.
+    /// Reads the most recent state of the wanted sources.
     fn observe(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send;
 
-    /// The same, but of nodes it is enough to read the one that the question is about: for what is asked often, in a
-    /// cluster of any size.
+    /// Like [`Observe::observe`], but may read only the target node instead of all nodes. This keeps frequent checks
+    /// cheap in large clusters.
     fn observe_around(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send {
         self.observe(wanted)
     }
@@ -73,27 +71,27 @@ pub trait Observe: Send + Sync {
 
 /// Lists objects page by page.
 pub trait Reader: Send + Sync {
-    /// One page, in the most recent state, decoded object by object.
+    /// Reads the most recent state of one page and decodes each object separately.
     fn list_page<S: Source>(
         &self,
         request: &PageRequest<'_>,
     ) -> impl Future<Output = Result<Page<S>, ReadError>> + Send;
 }
 
-/// A page to be read.
+/// A request for one page of a list.
 #[derive(Debug, Clone, Copy)]
 pub struct PageRequest<'a> {
     /// The kind.
     pub spec: &'a SourceSpec,
-    /// The namespace; none lists cluster-scoped kinds, or all namespaces.
+    /// The namespace. `None` lists a cluster-scoped kind, or all namespaces.
     pub namespace: Option<&'a str>,
-    /// A label selector, where it is not the row's.
+    /// A label selector that overrides the one in `spec`.
     pub label_selector: Option<&'a str>,
-    /// A field selector, such as the node whose pods are wanted.
+    /// A field selector, for example to list the pods of one node.
     pub field_selector: Option<&'a str>,
-    /// Where the page before ended.
+    /// The continue token of the previous page.
     pub continue_token: Option<&'a str>,
-    /// Objects a page at most.
+    /// The maximum number of objects per page.
     pub limit: u32,
 }
 
@@ -102,38 +100,38 @@ pub struct PageRequest<'a> {
 pub struct Page<S> {
     /// The objects.
     pub items: Vec<Item<S>>,
-    /// Where the next page begins; none after the last one.
+    /// The token for the next page, or `None` on the last page.
     pub continue_token: Option<String>,
 }
 
 /// Why a page could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// The API says that the kind does not exist.
-    #[error("the API server does not know this kind")]
+    /// The API server does not serve the kind.
+    #[error("the API server does not serve this kind")]
     Absent,
-    /// The continue token is too old (410): the list must be read from its beginning.
-    #[error("the list changed too much while it was read: {0}")]
+    /// The continue token expired (410), so the list must be restarted.
+    #[error("the continue token expired: {0}")]
     Expired(String),
-    /// The storage of the kind is starting (429): its CRD is new, or the API server is.
+    /// The kind's storage is initializing (429), because its CRD is new or the API server just started.
     #[error("{0}")]
     Starting(String),
     /// 401 or 403.
     #[error("{0}")]
     Forbidden(String),
-    /// No answer in time.
+    /// The request timed out.
     #[error("{0}")]
     Timeout(String),
-    /// No connection, TLS, or an answer that was cut off.
+    /// A connection or TLS error, or a truncated response.
     #[error("{0}")]
     Transport(String),
-    /// An error of the server, or an answer that is no list.
+    /// A server error, or a response that is not a list.
     #[error("{0}")]
     Server(String),
 }
 
 impl ReadError {
-    /// The kind of failure that a fact carries; none for [`ReadError::Absent`], which is no failure.
+    /// The failure kind to record in the facts. `None` for [`ReadError::Absent`], which is not a failure.
     #[must_use]
     pub const fn kind(&self) -> Option<FailureKind> {
         match self {
@@ -145,51 +143,51 @@ impl ReadError {
         }
     }
 
-    /// Label of metrics and Events.
+    /// The label for metrics and Events.
     #[must_use]
     pub fn category(&self) -> &'static str {
         self.kind().map_or("absent", FailureKind::as_str)
     }
 }
 
-/// Asks one API server what the matrix is made of.
+/// Sends matrix probes to one API server.
 pub trait Probes: Clone + Send + Sync {
-    /// Asks, and waits for the answer at most as long as the question allows.
+    /// Sends the request and waits for the response until the request's timeout.
     fn probe(&self, clock: &Clock, request: ProbeRequest<'_>) -> impl Future<Output = ProbeReply> + Send;
 }
 
-/// A question to one API server.
+/// A probe request to one API server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProbeRequest<'a> {
-    /// Is it ready?
+    /// Checks that the API server is ready.
     Readyz,
-    /// Does a new connection to this node's kubelet come about?
+    /// Opens a new connection to this node's kubelet.
     FreshDial(&'a str),
-    /// Is this node's kubelet healthy? An old connection may carry it.
+    /// Checks the health of this node's kubelet. May reuse an existing connection.
     Healthz(&'a str),
-    /// Does this node's kubelet serve this log? An old connection may carry it.
+    /// Reads this log from this node's kubelet. May reuse an existing connection.
     PodLog(&'a str, Log<'a>),
 }
 
-/// What came of a question.
+/// The result of a probe request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeReply {
-    /// The answer, or why there is none.
+    /// The response, or the reason why there is none.
     pub answer: ProbeResult,
-    /// The certificate is good and does not name the address.
+    /// The server certificate is trusted but not valid for the address.
     pub wrong_name: bool,
 }
 
-/// Builds clients for single API servers.
+/// Builds clients for individual API servers.
 pub trait Servers: Send + Sync {
-    /// Asks one of them.
+    /// A client for one API server.
     type Client: Probes;
 
-    /// A client that speaks HTTP/1.1 with the API server at `host:port` and nobody else, and verifies its certificate
-    /// for the address or, if one is given, for `tls_server_name`. Each request has a connection of its own: a fresh
-    /// dial ends its connection without notice, and must not be judged on one that was used before.
+    /// Builds an HTTP/1.1 client for the API server at `host:port`. The client verifies the certificate against
+    /// `tls_server_name` if set, otherwise against the address. Each request uses a new connection, because a fresh
+    /// dial closes its connection without notice and must not fail on a reused one.
     ///
     /// # Errors
-    /// If the address cannot be understood or the client cannot be built. Nothing is sent yet.
+    /// If the address is invalid or the client cannot be built. No request is sent.
     fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Self::Client, ClientError>;
 }

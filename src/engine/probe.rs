@@ -1,8 +1,8 @@
-//! The matrix: every API server is asked for every kubelet, by a fresh dial.
+//! Builds the matrix by probing every kubelet through every API server with a fresh dial.
 //!
-//! `dial` makes the requests of one cell, `cells` chooses which cells are asked, `sweep` asks them: a bounded
-//! number at a time for each API server, at most one in flight a cell, and a cell that hung is left alone for a while,
-//! since every hanging probe holds a connection in the API server. `account` has the credentials.
+//! `cells` selects the cells, `dial` sends the requests for one cell, and `account` provides the credentials. `sweep`
+//! limits the concurrent probes per API server and allows one probe per cell at a time. It backs off from cells that
+//! timed out, because every hanging probe holds a connection in the API server.
 
 mod account;
 mod cells;

@@ -1,8 +1,8 @@
-//! What anybody with the operator's rights may ask for: create a record, say a word in one, halt, hold.
+//! Writes that need only operator permissions: creating a Maintenance, sending it commands, halting, and holding a
+//! node.
 //!
-//! None of this needs a lease, and none of it can touch a cordon, a pod or a record's status: this port has no way to
-//! express that. kured's lock belongs to the leader; that a person takes a holder out of it is a person's act, in a
-//! method that can do nothing else: it replaces one exact value by less.
+//! These writes need no lease and cannot change a cordon, a pod or a Maintenance's status. The leader manages kured's
+//! lock. The only exception here is the operator command that removes a holder, by compare-and-swap.
 
 mod dry_run;
 mod events;
@@ -22,18 +22,18 @@ use crate::runtime::Clock;
 /// The spec fields that may change after creation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Field {
-    /// Verify again, or go on as if green.
+    /// Verify again, or continue as if verification had passed.
     Resume,
-    /// Call it off.
+    /// Cancel the run.
     Cancel,
-    /// Take the command.
+    /// Claim the external action.
     Claimed,
-    /// The external action is over.
+    /// Report that the external action has finished.
     ActionDone,
 }
 
 impl Field {
-    /// Its name in the record.
+    /// The field's name in the spec.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -45,22 +45,22 @@ impl Field {
     }
 }
 
-/// What becomes of kured's lock when a person takes somebody out of it.
+/// The change to kured's lock when the user removes a holder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReleasedLock {
     /// Namespace of the DaemonSet.
     pub namespace: String,
-    /// Its name.
+    /// Name of the DaemonSet.
     pub daemon_set: String,
-    /// The annotation.
+    /// The annotation key.
     pub key: String,
-    /// The exact value that was read; if it is another by now, nothing is written.
+    /// The value that was read. Nothing is written if it has changed since.
     pub before: String,
-    /// What is left of it; none takes the annotation away.
+    /// The remaining value. `None` removes the annotation.
     pub after: Option<String>,
 }
 
-/// Asks through calls to the API: those of a kube client, or of whatever answers alike.
+/// Sends operator writes through a kube client or another [`Calls`] implementation.
 #[derive(Clone)]
 pub struct Requests<C = KubeCalls> {
     calls: C,
@@ -69,7 +69,7 @@ pub struct Requests<C = KubeCalls> {
 }
 
 impl Requests {
-    /// A port for maint's namespace.
+    /// Creates a client for maint's namespace.
     #[must_use]
     pub fn new(client: kube::Client, clock: Clock, namespace: String) -> Self {
         Self::with_calls(KubeCalls::new(client, clock.clone()), clock, namespace)
@@ -77,7 +77,7 @@ impl Requests {
 }
 
 impl<C> Requests<C> {
-    /// A port for maint's namespace, through these calls.
+    /// Creates a client for maint's namespace that sends its requests through `calls`.
     #[must_use]
     pub const fn with_calls(calls: C, clock: Clock, namespace: String) -> Self {
         Self { calls, clock, namespace }
@@ -89,21 +89,21 @@ impl<C: Calls> Requests<C> {
         self.calls.call(method, path, form, body).await
     }
 
-    /// Creates a record.
+    /// Creates a Maintenance.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where one of that name exists; [`WriteError::NotFound`] where the CRD is missing.
+    /// [`WriteError::Conflict`] if the name is taken, [`WriteError::NotFound`] if the CRD is missing.
     pub async fn create(&self, record: &Maintenance) -> Result<Maintenance, WriteError> {
         let body = serde_json::to_value(record).map_err(|error| WriteError::Invalid(error.to_string()))?;
         let response =
             self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint-cli"), BodyFormat::Json, body).await?;
-        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("invalid response: {error}")))
     }
 
-    /// Writes a wish of the service itself down. False: a record of that name exists, since another replica made it.
+    /// Creates a pending Maintenance on behalf of the service. Returns false if another replica already created it.
     ///
     /// # Errors
-    /// [`WriteError::NotFound`] where the CRD is missing; see [`WriteError`].
+    /// [`WriteError::NotFound`] if the CRD is missing. See [`WriteError`] for the rest.
     pub async fn create_pending(&self, record: &Maintenance) -> Result<bool, WriteError> {
         let body = serde_json::to_value(record).map_err(|error| WriteError::Invalid(error.to_string()))?;
         match self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint"), BodyFormat::Json, body).await {
@@ -113,10 +113,10 @@ impl<C: Calls> Requests<C> {
         }
     }
 
-    /// Writes into a record that kured asked for its node, guarded by the record's resourceVersion.
+    /// Records kured's query in a Maintenance annotation, with the resourceVersion as a precondition.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where somebody wrote the record since it was read: the next question tells it anew.
+    /// [`WriteError::Conflict`] if the Maintenance changed since it was read. The next query retries the write.
     pub async fn record_query(&self, record: &Maintenance, query: &LastQuery) -> Result<(), WriteError> {
         let text = serde_json::to_string(query).map_err(|error| WriteError::Invalid(error.to_string()))?;
         let body = json!({"metadata": {
@@ -129,7 +129,7 @@ impl<C: Calls> Requests<C> {
             .map(drop)
     }
 
-    /// Lets runs start although a post-check is not clear.
+    /// Accepts a post-check that did not pass, so that runs can start again.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -137,11 +137,12 @@ impl<C: Calls> Requests<C> {
         let (path, body) =
             (format!("{REPORTS}/{report}?fieldManager=maint-cli"), json!({"spec": {"accepted": command}}));
         let response = self.call(Method::PATCH, &path, BodyFormat::Merge, body).await?;
-        MaintenanceReport::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        MaintenanceReport::deserialize(&*response)
+            .map_err(|error| WriteError::Server(format!("invalid response: {error}")))
     }
 
-    /// Says a word in a record. With the record's resourceVersion it is a compare-and-swap: of two that claim a
-    /// command one gets [`WriteError::Conflict`].
+    /// Writes an operator command to a Maintenance's spec. With a resourceVersion this is a compare-and-swap: if two
+    /// clients claim the same action, one gets [`WriteError::Conflict`].
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -160,7 +161,7 @@ impl<C: Calls> Requests<C> {
         Ok(())
     }
 
-    /// Marks a pending record as replaced by a newer one.
+    /// Marks a pending Maintenance as superseded by a newer one.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -170,7 +171,7 @@ impl<C: Calls> Requests<C> {
         Ok(())
     }
 
-    /// Halts everything, or ends the halt (`None`).
+    /// Halts all maintenance, or lifts the halt (`None`).
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -195,10 +196,10 @@ impl<C: Calls> Requests<C> {
         }
     }
 
-    /// Holds a node back, or releases it (`None`). Only the annotation is written.
+    /// Puts a node on hold, or releases it (`None`). Writes only the annotation.
     ///
     /// # Errors
-    /// [`WriteError::NotFound`] where there is no such node.
+    /// [`WriteError::NotFound`] if the node does not exist.
     pub async fn hold(&self, node: &str, hold: Option<&Value>) -> Result<(), WriteError> {
         let text = hold.map(Value::to_string);
         let body = json!({"metadata": {"annotations": {names::ANNOTATION_HOLD: text}}});
@@ -206,10 +207,10 @@ impl<C: Calls> Requests<C> {
         self.call(Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
     }
 
-    /// Takes somebody out of kured's lock.
+    /// Removes a holder from kured's lock.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where the value is no longer the one that was read.
+    /// [`WriteError::Conflict`] if the lock changed since it was read.
     pub async fn release_kured_lock(&self, lock: &ReleasedLock) -> Result<(), WriteError> {
         let set = SetLock {
             namespace: lock.namespace.clone(),
@@ -224,9 +225,10 @@ impl<C: Calls> Requests<C> {
             lock.namespace, lock.daemon_set
         );
         match self.call(Method::PATCH, &path, BodyFormat::Patch, lock_patch(&set)).await {
-            // A failed `test` is 422 with no word of why; the path and the value are ours and right.
+            // A failed JSON Patch `test` returns 422 without details. The patch itself is valid, so the lock must have
+            // changed.
             Err(WriteError::Invalid(_)) => {
-                Err(WriteError::Conflict("kured's lock is no longer what was read".to_owned()))
+                Err(WriteError::Conflict("kured's lock changed since it was read".to_owned()))
             }
             other => other.map(drop),
         }

@@ -1,7 +1,7 @@
-//! Time, randomness and tasks: everything that would make two nights with the same seed differ enters through [`Env`].
+//! Time, randomness and tasks. Every source of nondeterminism enters the engine through [`Env`].
 //!
-//! Production uses [`Env::production`]. The simulator uses [`Env::simulated`] under tokio's paused time: one seed and
-//! one start instant give the same night byte for byte.
+//! Production uses [`Env::production`]. The simulator uses [`Env::simulated`] with tokio's paused time, so the same
+//! seed and start time reproduce a simulation byte for byte.
 
 mod clock;
 mod rng;
@@ -11,25 +11,25 @@ pub use clock::{Clock, Instant, TimedOut};
 pub use rng::Rng;
 pub use tasks::{Pause, TaskOwner, Tasks};
 
-/// What a part of the engine gets instead of global clocks, spawns and randomness.
+/// The clock, random generator and task spawner that the engine uses instead of global ones.
 #[derive(Debug, Clone)]
 pub struct Env {
     /// Wall clock, monotonic clock, sleeps.
     pub clock: Clock,
-    /// Jitter and names.
+    /// Randomness for jitter and names.
     pub rng: Rng,
-    /// Spawns.
+    /// Spawns tasks.
     pub tasks: Tasks,
 }
 
 impl Env {
-    /// The real clock and a seed from the operating system. The owner keeps the tasks alive: dropping it ends them.
+    /// Uses the real clock and a seed from the operating system. Dropping the returned owner ends all tasks.
     #[must_use]
     pub fn production() -> (Self, TaskOwner) {
         Self::of(Clock::real(), Rng::from_os())
     }
 
-    /// A simulated clock that starts at `start` and follows tokio's (paused) time, and one seed.
+    /// Uses a fixed seed and a simulated clock that starts at `start` and follows tokio's paused time.
     #[must_use]
     pub fn simulated(start: jiff::Timestamp, seed: u64) -> (Self, TaskOwner) {
         Self::of(Clock::simulated(start), Rng::seeded(seed))

@@ -1,5 +1,5 @@
-//! The service: one replica that stands for the Lease, drives runs while it leads, and always answers kured and health
-//! checks.
+//! The service. Each replica takes part in leader election, reconciles runs while it is the leader, and always responds
+//! to kured and to health checks.
 
 mod health;
 mod kured;

@@ -1,4 +1,4 @@
-//! Clients that answer from a function instead of a network, and the clock of tests.
+//! Test helpers: a simulated environment, and fake clients that respond from a function instead of the network.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -22,17 +22,17 @@ pub(crate) type Response = http::Response<UnsyncBoxBody<Bytes, Error>>;
 pub(crate) type Reply = Pin<Box<dyn Future<Output = Result<Response, Error>> + Send>>;
 pub(crate) type Request = http::Request<Body>;
 
-/// A simulated environment of seed 1.
+/// A simulated environment with seed 1.
 pub(crate) fn env() -> (Env, TaskOwner) {
     Env::simulated("2026-03-01T02:00:00Z".parse().expect("a time"), 1)
 }
 
-/// A client over a function.
+/// A client whose responses come from a function.
 pub(crate) fn client(respond: impl Fn(Request) -> Reply + Send + Sync + 'static) -> kube::Client {
     kube::Client::new(tower::service_fn(respond), "default")
 }
 
-/// An answer.
+/// An HTTP response.
 pub(crate) fn reply(status: u16, headers: &[(&str, &str)], body: impl Into<String>) -> Reply {
     let mut response = http::Response::builder().status(status);
     for (name, value) in headers {
@@ -43,12 +43,12 @@ pub(crate) fn reply(status: u16, headers: &[(&str, &str)], body: impl Into<Strin
     Box::pin(async move { response })
 }
 
-/// An answer of the API server: JSON with `Audit-Id`.
+/// An API server response: JSON with an `Audit-Id` header.
 pub(crate) fn json(status: u16, body: &serde_json::Value) -> Reply {
     reply(status, &[("content-type", "application/json"), ("audit-id", "a-1")], body.to_string())
 }
 
-/// A `Status` of the API server.
+/// A `Status` response from the API server.
 pub(crate) fn status(code: u16, reason: &str, message: &str) -> Reply {
     let body = serde_json::json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
@@ -57,12 +57,12 @@ pub(crate) fn status(code: u16, reason: &str, message: &str) -> Reply {
     json(code, &body)
 }
 
-/// What an API server answers for a path that it does not know.
+/// The API server's response to an unknown path.
 pub(crate) fn no_such_path() -> Reply {
     reply(404, &[("content-type", "text/plain; charset=utf-8"), ("audit-id", "a-1")], "404 page not found\n")
 }
 
-/// A body that breaks off after its first part.
+/// A response whose body is cut off after `part`.
 pub(crate) fn truncated(status: u16, part: &'static str) -> Reply {
     let frames: Vec<Result<Frame<Bytes>, Error>> =
         vec![Ok(Frame::data(Bytes::from(part))), Err("connection reset".into())];
@@ -71,23 +71,23 @@ pub(crate) fn truncated(status: u16, part: &'static str) -> Reply {
     Box::pin(async move { response })
 }
 
-/// No answer, ever.
+/// A response that never arrives.
 pub(crate) fn no_response() -> Reply {
     Box::pin(std::future::pending())
 }
 
-/// No connection.
+/// A refused connection.
 pub(crate) fn refused() -> Reply {
     Box::pin(async { Err(Error::from(std::io::Error::from(std::io::ErrorKind::ConnectionRefused))) })
 }
 
 type Responder = Arc<dyn Fn(&Request) -> Reply + Send + Sync>;
 
-/// API servers by address, each a function; what was asked is kept.
+/// Fake API servers by address. Records every request.
 #[derive(Clone, Default)]
 pub(crate) struct FakeServers {
     responders: BTreeMap<String, Responder>,
-    /// `address path`, with ` upgrade` behind it where the request asks for one.
+    /// Each request as `address path`, followed by ` upgrade` for an upgrade request.
     pub requests: Arc<Mutex<Vec<String>>>,
 }
 
@@ -98,7 +98,7 @@ impl FakeServers {
         self
     }
 
-    /// How many requests had this in them.
+    /// The number of requests that contain `part`.
     pub fn count(&self, part: &str) -> usize {
         self.requests.lock().expect("not poisoned").iter().filter(|requests| requests.contains(part)).count()
     }
@@ -121,9 +121,9 @@ impl Servers for FakeServers {
     }
 }
 
-/// A certificate authority of a test, and a listener whose certificate it signed.
+/// A TLS listener with a certificate from its own test CA.
 pub(crate) struct TlsListener {
-    /// The authority's certificate, DER.
+    /// The CA certificate in DER format.
     pub root: Vec<u8>,
     /// `127.0.0.1:port`
     pub address: String,
@@ -153,14 +153,15 @@ impl TlsListener {
         Self { root: root.der().to_vec(), address, listener, acceptor: Arc::new(config).into() }
     }
 
-    /// The next connection; none where the client ended the handshake, as it does with a certificate that it rejects.
+    /// Accepts a connection. Returns `None` if the client aborts the handshake, for example because it rejects the
+    /// certificate.
     pub async fn accept(&self) -> Option<tokio_rustls::server::TlsStream<tokio::net::TcpStream>> {
         let (stream, _) = self.listener.accept().await.expect("a connection");
         self.acceptor.accept(stream).await.ok()
     }
 }
 
-/// Whether a request asks for an upgrade as the probe does.
+/// Whether the request has the upgrade headers of a probe.
 pub(crate) fn is_upgrade(request: &Request) -> bool {
     let has = |name: &str, value: &str| request.headers().get(name).is_some_and(|found| found == value);
     has("connection", "Upgrade") && has("upgrade", "maint-probe")

@@ -1,7 +1,7 @@
-//! A Kubernetes API server in memory: objects, revisions, history. No clock and no chance of its own.
+//! An in-memory Kubernetes API server with objects, revisions and history.
 //!
-//! What it answers follows what was measured on kube-apiserver 1.34.4; `crate::conformance` is the list of
-//! behaviours that runs on both. Time is passed into every write, names and uids come from one seed.
+//! Its responses match kube-apiserver 1.34.4; `crate::conformance` runs the same checks against both. It is
+//! deterministic: every write receives the current time, and names and UIDs come from one seed.
 
 mod delete;
 mod discovery;
@@ -44,7 +44,7 @@ pub use write::Part;
 
 use crate::random::Random;
 
-/// Where an object is.
+/// Identifies an object in the store.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectKey {
     /// Group and resource.
@@ -56,31 +56,31 @@ pub struct ObjectKey {
 }
 
 impl ObjectKey {
-    /// From its parts.
+    /// Creates a key.
     #[must_use]
     pub fn new(group: &str, resource: &str, namespace: &str, name: &str) -> Self {
         Self { resource: Resource::new(group, resource), namespace: namespace.to_owned(), name: name.to_owned() }
     }
 
-    /// A node.
+    /// The key of a node.
     #[must_use]
     pub fn node(name: &str) -> Self {
         Self::new("", "nodes", "", name)
     }
 
-    /// A pod.
+    /// The key of a pod.
     #[must_use]
     pub fn pod(namespace: &str, name: &str) -> Self {
         Self::new("", "pods", namespace, name)
     }
 }
 
-/// One revision: what an object was before and after it.
+/// One revision of the store: an object before and after a write.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Change {
-    /// The store's revision after it.
+    /// The store's revision after the write.
     pub revision: u64,
-    /// Which object.
+    /// The object that changed.
     pub key: ObjectKey,
     /// None for a creation.
     pub before: Option<Arc<Value>>,
@@ -90,7 +90,7 @@ pub struct Change {
     pub last: Option<Arc<Value>>,
 }
 
-/// What a write knows about its request.
+/// The request context of a write.
 #[derive(Debug, Clone)]
 pub struct Context {
     /// Time of the write.
@@ -102,7 +102,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// A plain write.
+    /// The context of a write that is not a dry run.
     #[must_use]
     pub fn new(now: Timestamp, manager: &str) -> Self {
         Self { now, manager: manager.to_owned(), dry_run: false }
@@ -111,14 +111,14 @@ impl Context {
 
 type Objects = BTreeMap<(String, String), Arc<Value>>;
 
-/// The store.
+/// The object store that all API servers share.
 #[derive(Debug)]
 pub struct Store {
     kinds: Kinds,
     objects: BTreeMap<Resource, Objects>,
     revision: u64,
     history: VecDeque<Arc<Change>>,
-    /// The earliest revision whose state can still be told.
+    /// The earliest revision that can still be reconstructed.
     oldest: u64,
     history_limit: usize,
     random: Random,
@@ -128,7 +128,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// Revisions that are kept for watches and stale reads unless told otherwise.
+    /// The default number of revisions retained for watches and stale reads.
     pub const DEFAULT_HISTORY_LIMIT: usize = 20_000;
 
     /// An empty store with the namespaces that every cluster has.
@@ -153,13 +153,13 @@ impl Store {
         store
     }
 
-    /// Keeps only so many revisions; older watches get 410.
+    /// Limits the history to this many revisions. Watches from older revisions get 410.
     pub fn set_history_limit(&mut self, revisions: usize) {
         self.history_limit = revisions;
         self.trim();
     }
 
-    /// Forgets all history up to now, as a compaction does.
+    /// Discards all history, like an etcd compaction.
     pub fn compact(&mut self) {
         self.history.clear();
         self.oldest = self.revision;
@@ -179,7 +179,7 @@ impl Store {
         &self.kinds
     }
 
-    /// Serves a kind from now on, without a CustomResourceDefinition object.
+    /// Serves a kind without a CustomResourceDefinition object.
     pub fn register(&mut self, kind: Kind) {
         self.kinds.register(kind);
     }
@@ -196,7 +196,7 @@ impl Store {
         self.oldest
     }
 
-    /// An object as it is now.
+    /// The current state of an object.
     #[must_use]
     pub fn object(&self, key: &ObjectKey) -> Option<&Arc<Value>> {
         self.objects.get(&key.resource)?.get(&(key.namespace.clone(), key.name.clone()))
@@ -220,7 +220,7 @@ impl Store {
         found
     }
 
-    /// The changes after a revision, oldest first; none if some of them are forgotten.
+    /// The changes after a revision, oldest first. `None` if any of them were compacted.
     #[must_use]
     pub fn changes_after(&self, revision: u64) -> Option<Vec<Arc<Change>>> {
         if revision < self.oldest {
@@ -240,14 +240,15 @@ impl Store {
         }
     }
 
-    /// Wakes whoever waits for a change; also called when a server is cut, so that its watches notice.
+    /// Wakes all tasks that wait for a change. Also called when a server is cut off, so that its watches end.
     pub fn wake_all(&mut self) {
         for waker in self.wakers.drain(..) {
             waker.wake();
         }
     }
 
-    /// Puts an object as it is, bypassing every rule of the API but uid, times and revision: the start of a world.
+    /// Inserts an object to set up a cluster. Fills in the UID, timestamps and revision, and bypasses all other API
+    /// rules.
     pub fn seed(&mut self, object: Value, now: Timestamp) -> Option<ObjectKey> {
         let kind = self.kinds.of_object(&object)?.clone();
         let mut object = object;
@@ -266,8 +267,7 @@ impl Store {
         Some(key)
     }
 
-    /// Changes an object as the cluster's own parts do, bypassing the rules of the API; a change of nothing is
-    /// none. Answers whether something changed.
+    /// Edits an object directly, bypassing the API rules. Returns whether it changed. A no-op creates no revision.
     pub fn edit(&mut self, key: &ObjectKey, change: impl FnOnce(&mut Value)) -> bool {
         let Some(old) = self.object(key).cloned() else { return false };
         let mut new = Value::clone(&old);
@@ -279,7 +279,7 @@ impl Store {
         true
     }
 
-    /// The same with the whole object as it shall be.
+    /// Like [`Self::edit`], but replaces the entire object.
     pub fn replace(&mut self, key: &ObjectKey, object: Value) -> bool {
         let differs = self.object(key).is_some_and(|old| **old != object);
         if differs {
@@ -288,7 +288,7 @@ impl Store {
         differs
     }
 
-    /// Takes an object away, bypassing finalizers and grace. Answers whether it was there.
+    /// Removes an object, bypassing finalizers and the grace period. Returns whether it existed.
     pub fn remove(&mut self, key: &ObjectKey) -> bool {
         let exists = self.object(key).is_some();
         if exists {
@@ -308,7 +308,7 @@ impl Store {
         }
     }
 
-    /// The one place that makes a revision.
+    /// Stores or removes an object. Every revision is created here.
     fn put(&mut self, key: ObjectKey, object: Option<Value>) -> Option<Arc<Value>> {
         self.revision += 1;
         let revision = self.revision;

@@ -1,4 +1,5 @@
-//! Many nights by seed: each is drawn, played and judged, and a bad one is shrunk to the troubles that it takes.
+//! Runs batches of seeded simulations. Each is generated, run and checked, and a failing one is shrunk to the faults
+//! that reproduce it.
 
 mod check;
 mod generate;
@@ -19,34 +20,34 @@ use crate::scenarios::kured::simulate_random;
 use crate::scenarios::{SimulationResult, Transport, kured, round};
 use crate::trace::Step;
 
-/// Steps of the service that a story shows before the step that broke a rule.
+/// How many steps the details show up to a violation.
 const STEPS_SHOWN: usize = 25;
 
-/// What came of a night.
+/// The outcome of a simulation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
-    /// What was played.
+    /// The case that was simulated.
     pub case: SimulationCase,
     /// How each run ended.
     pub ends: Vec<String>,
-    /// What is wrong; nothing as a rule.
+    /// The failed checks; normally empty.
     pub failures: Vec<FailedCheck>,
-    /// How often each kind of trouble was hit.
+    /// How often each kind of fault occurred.
     pub hits: BTreeMap<FaultKind, u64>,
-    /// Hash over its trace: the same night has the same.
+    /// The hash of the trace, which is the same for the same case.
     pub hash: u64,
-    /// Its steps.
+    /// The number of steps.
     pub steps: usize,
-    /// How long it was, in virtual seconds.
+    /// The duration in virtual seconds.
     pub seconds: i64,
-    /// What a person would read of it; empty unless it was asked for, or something is wrong.
+    /// A readable timeline. Empty unless it was requested or a check failed.
     pub details: String,
 }
 
-/// Plays a night, in a runtime of one thread whose time is paused. `tell` asks for its story.
+/// Runs a simulation on a single-threaded runtime with paused time, optionally rendering its details.
 ///
 /// # Errors
-/// If such a runtime cannot be had.
+/// If the runtime cannot be created.
 pub fn simulate(transport: Transport, case: &SimulationCase, with_details: bool) -> std::io::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
     Ok(match case.plan() {
@@ -90,11 +91,11 @@ fn outcome<E>(
     }
 }
 
-/// What was written up to the first step that broke a rule, the last of it; nothing where none did.
+/// The last writes up to the first violation. Empty if there is no violation.
 fn last_steps(steps: &[Step], failures: &[FailedCheck]) -> String {
     let Some(broken) = failures.iter().filter_map(|failure| failure.step).min() else { return String::new() };
     let writes = |step: &&Step| step.number <= broken && !step.changes.is_empty() || step.number == broken;
-    // Leases of nodes and of the service are renewed all the time.
+    // Skip the constant lease renewals of the nodes and of maint.
     let matters = |step: &&Step| step.resource != "leases" && !step.path.starts_with("Kubelet(");
     let lines: Vec<String> = steps.iter().filter(writes).filter(matters).map(Step::line).collect();
     let from = lines.len().saturating_sub(STEPS_SHOWN);

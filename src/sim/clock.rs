@@ -1,9 +1,9 @@
-//! Virtual time: the start of the night plus what tokio's clock has run since, which tests pause.
+//! Virtual time: the start of the simulation plus the time elapsed on tokio's clock, which tests pause.
 
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::Instant;
 
-/// The one clock of a simulated cluster.
+/// The clock of a simulated cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     start: Timestamp,
@@ -17,14 +17,14 @@ impl Clock {
         Self { start, origin: Instant::now() }
     }
 
-    /// The time now.
+    /// The current time.
     #[must_use]
     pub fn now(&self) -> Timestamp {
         let run = SignedDuration::try_from(self.origin.elapsed()).unwrap_or(SignedDuration::MAX);
         self.start.checked_add(run).unwrap_or(Timestamp::MAX)
     }
 
-    /// The instant at which the clock will show `at`; a past one is the origin at the earliest.
+    /// The instant at which the clock shows `at`, but no earlier than its origin.
     #[must_use]
     pub fn instant(&self, at: Timestamp) -> Instant {
         let ahead = std::time::Duration::try_from(at.duration_since(self.start)).unwrap_or_default();
@@ -32,23 +32,24 @@ impl Clock {
     }
 }
 
-/// Monotonic time: to tell how long something took.
+/// Monotonic time, for measuring durations.
 #[must_use]
 pub fn monotonic() -> Instant {
     Instant::now()
 }
 
-/// Waits in virtual time; the one sleep of the simulated cluster. A test that pauses time does not wait.
-#[expect(clippy::disallowed_methods, reason = "the simulated cluster is itself the outside that others wait for")]
+/// Sleeps in virtual time. All sleeps of the simulated cluster use this function. Under paused time, no real time
+/// passes.
+#[expect(clippy::disallowed_methods, reason = "the simulated cluster models the external delays that maint waits for")]
 pub fn sleep(duration: std::time::Duration) -> tokio::time::Sleep {
     tokio::time::sleep(duration)
 }
 
-/// Waits in real time, under paused time too: virtual time stands still meanwhile, since tokio does not move it on as
-/// long as a thread of its pool is at work. Connections are served as ever.
+/// Sleeps in real time, even when time is paused. Virtual time does not advance meanwhile, because tokio does not
+/// auto-advance while a blocking task runs. Connections are still served.
 pub async fn sleep_real_time(duration: std::time::Duration) {
-    #[expect(clippy::disallowed_methods, reason = "real time passes only for whoever looks on")]
+    #[expect(clippy::disallowed_methods, reason = "paces the simulation for a human viewer")]
     let wait = tokio::task::spawn_blocking(move || std::thread::sleep(duration));
-    // A pool that is shutting down does not wait.
+    // The task is canceled if the runtime is shutting down.
     let _ended = wait.await;
 }

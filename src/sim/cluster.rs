@@ -1,8 +1,8 @@
-//! The rest of the cluster in virtual time: kubelets, scheduler, controllers, operators, reboots.
+//! The fake cluster in virtual time: kubelets, scheduler, controllers, operators and reboots.
 //!
-//! Pure reducers say what follows from a change (`observe`) and what a due event writes
-//! ([`Due`]); this file only keeps the queue and applies the writes to the store. Equal times fire in the order in
-//! which they were put in, so a night has one order.
+//! Pure reducers decide which events a change triggers (`observe`) and what each event writes ([`ClusterEvent`]). This
+//! module keeps the event queue and applies the writes to the store. Simultaneous events fire in insertion order, so
+//! simulations are deterministic.
 
 mod autoscaler;
 mod cnpg;
@@ -44,76 +44,76 @@ pub const START_ANNOTATION: &str = "sim.maint.dev/start-seconds";
 /// Annotation: seconds from deletion to the end of the containers.
 pub const STOP_ANNOTATION: &str = "sim.maint.dev/stop-seconds";
 
-/// Annotation: seconds from deletion until somebody takes a pod's finalizers off; without it nobody ever does.
+/// Annotation: seconds from deletion until a pod's finalizers are removed. Without it, they are never removed.
 pub const FINALIZER_ANNOTATION: &str = "sim.maint.dev/finalizer-seconds";
-/// Annotation of a pod that its kubelet does not end before the next boot of its node.
+/// Annotation of a pod that stays Terminating until its node reboots.
 pub const STUCK_ANNOTATION: &str = "sim.maint.dev/stuck";
-/// Annotation of a node whose member of etcd does not vote.
+/// Annotation of a node whose etcd member is a non-voting learner.
 pub const LEARNER_ANNOTATION: &str = "sim.maint.dev/learner";
 /// Annotation of a StatefulSet whose operator moves the primary: seconds from the cordon of its node to the move.
 pub const SWITCHOVER_ANNOTATION: &str = "sim.maint.dev/switchover-seconds";
-/// Label of such a set's pods.
+/// The label that holds the role of each pod in such a StatefulSet.
 pub const ROLE_LABEL: &str = "role";
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClusterEvent {
     /// A kubelet renews its lease.
     Kubelet(String),
-    /// The node lifecycle controller looks at all nodes.
+    /// The node lifecycle controller checks all nodes.
     Monitor,
-    /// The etcd leader looks at its members.
+    /// The etcd leader checks its members.
     Etcd,
     /// A node comes back from a reboot.
     Boot(String),
     /// The API server of a node comes back.
     ServerUp(String),
-    /// The EndpointSlice `default/kubernetes` follows the API servers.
+    /// The EndpointSlice `default/kubernetes` is updated.
     ServerSlice,
-    /// The taints of a node follow its cordon and its condition.
+    /// A node's taints are updated to match its cordon and readiness.
     Taints(String),
-    /// The scheduler looks at all pods without a node.
+    /// The scheduler binds pending pods.
     Schedule,
     /// A pod with this uid becomes Ready.
     Start(ObjectKey, String),
-    /// A pod with this uid ends.
+    /// The pod with this UID terminates.
     Stop(ObjectKey, String),
-    /// Somebody takes the finalizers off a pod with this uid.
+    /// The finalizers of the pod with this UID are removed.
     Free(ObjectKey, String),
-    /// An operator looks at its StatefulSet.
+    /// An operator reconciles its StatefulSet.
     Operator(ObjectKey),
-    /// An action pod with this uid does what it is there for.
+    /// The action pod with this UID runs its action.
     Act(ObjectKey, String),
-    /// A controller looks at its Deployment, ReplicaSet, StatefulSet or DaemonSet.
+    /// A controller reconciles its Deployment, ReplicaSet, StatefulSet or DaemonSet.
     Workload(ObjectKey),
-    /// The disruption controller looks at all budgets.
+    /// The disruption controller reconciles all budgets.
     Budgets,
-    /// The EndpointSlice controller looks at all Services.
+    /// The EndpointSlice controller reconciles all Services.
     Slices,
-    /// The controller of autoscalers looks at all of them.
+    /// The autoscaler controller reconciles all HorizontalPodAutoscalers.
     Autoscalers,
-    /// The garbage collectors look for what has lost its owner or its node.
+    /// The garbage collectors remove objects whose owner or node is gone.
     Garbage,
-    /// Longhorn looks at its nodes and volumes.
+    /// Longhorn reconciles its nodes and volumes.
     Longhorn,
-    /// CloudNativePG looks at one of its clusters.
+    /// CloudNativePG reconciles one of its clusters.
     Database(ObjectKey),
     /// k3s runs again on a node that stayed up.
     Restarted(String),
 }
 
-/// What a reducer wants written.
+/// A write that a reducer requests.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Write {
-    /// An object as it shall be.
+    /// Replaces an object.
     Put(ObjectKey, Value),
-    /// A new object.
+    /// Creates an object.
     Create(Value),
-    /// An object that is made if it is not there; else all that it says but its metadata replaces what is.
+    /// Creates an object, or replaces the given top-level fields of an existing one, except its metadata.
     Apply(Value),
-    /// An object is gone at once.
+    /// Removes an object immediately.
     Remove(ObjectKey),
-    /// The end of a pod: deletion with grace 0.
+    /// Deletes a pod with a grace period of 0.
     End(ObjectKey),
     /// A graceful deletion.
     Delete(ObjectKey),
@@ -121,14 +121,14 @@ pub enum Write {
     Kubelet(String, bool),
     /// The API servers of a node go down or come up.
     Servers(String, bool),
-    /// Something more will happen after some time.
+    /// Schedules an event after a delay.
     Later(Duration, ClusterEvent),
 }
 
-/// What the world knows beside the store.
+/// The simulation state outside the store.
 #[derive(Debug, Clone)]
 pub struct State {
-    /// How long things take.
+    /// Timings and behavior options.
     pub settings: Settings,
     /// Nodes that are down.
     pub down: BTreeSet<String>,
@@ -136,15 +136,15 @@ pub struct State {
     pub servers_down: BTreeSet<String>,
     /// Action pods (by node) whose reboot is under way.
     pub acting: BTreeMap<String, ObjectKey>,
-    /// Chance, for names and boot IDs.
+    /// The random source for names and boot IDs.
     pub random: Random,
-    /// Longhorn, where it acts; elsewhere its objects stay as a scenario sets them.
+    /// The Longhorn model, if active. Without it, Longhorn objects stay as the scenario sets them.
     pub longhorn: Option<Longhorn>,
-    /// The same as its objects show it.
+    /// The model as last written to the store.
     longhorn_published: Option<Longhorn>,
 }
 
-/// The world.
+/// The fake cluster components and their event queue.
 #[derive(Debug)]
 pub struct World {
     state: State,
@@ -155,7 +155,7 @@ pub struct World {
 }
 
 impl World {
-    /// A world over the objects that are in the store; everything in it is looked at first.
+    /// Creates a world and schedules the initial events for all objects in the store.
     #[must_use]
     pub fn new(seed: u64, settings: Settings, store: &Store, now: Timestamp) -> Self {
         let state = State {
@@ -180,18 +180,18 @@ impl World {
         world
     }
 
-    /// How long things take; may be changed at any time.
+    /// The settings, which may be changed at any time.
     pub const fn settings(&mut self) -> &mut Settings {
         &mut self.state.settings
     }
 
-    /// Lets Longhorn act from now on; its kinds must be served.
+    /// Activates the Longhorn model. Its kinds must already be registered.
     pub fn install(&mut self, longhorn: Longhorn, now: Timestamp) {
         self.state.longhorn = Some(longhorn);
         self.schedule(now, Duration::ZERO, ClusterEvent::Longhorn);
     }
 
-    /// Longhorn, where it acts; its next look shows what is changed here.
+    /// The Longhorn model, if active. Changes reach the store at its next reconcile.
     pub const fn longhorn(&mut self) -> Option<&mut Longhorn> {
         self.state.longhorn.as_mut()
     }
@@ -202,14 +202,14 @@ impl World {
         self.state.down.contains(node)
     }
 
-    /// When the next thing is due.
+    /// When the next event is due.
     #[must_use]
     pub fn next_due(&self) -> Option<Timestamp> {
         self.queue.keys().next().map(|(at, _)| *at)
     }
 
     fn schedule(&mut self, now: Timestamp, delay: Duration, due: ClusterEvent) {
-        // One of a kind is enough: all reducers look at the state as it is when they fire.
+        // Duplicates are unnecessary, because reducers read the current state when they fire.
         if self.waiting.insert(due.clone()) {
             let delay = SignedDuration::try_from(delay).unwrap_or(SignedDuration::MAX);
             let at = now.checked_add(delay).unwrap_or(Timestamp::MAX);
@@ -218,7 +218,7 @@ impl World {
         }
     }
 
-    /// Takes note of what changed since the last time. A forgotten stretch of history makes it look at everything.
+    /// Schedules events for the changes since the last call. After a compaction, rescans all objects.
     fn observe(&mut self, store: &Store, now: Timestamp) {
         let changes = store.changes_after(self.cursor);
         self.cursor = store.revision();
@@ -241,7 +241,7 @@ impl World {
         }
     }
 
-    /// Observes, then lets the one next thing happen that is due by `now`. Answers whether there was one.
+    /// Observes changes, then fires the next event that is due by `now`. Returns whether there was one.
     pub fn step(&mut self, inner: &mut Inner, now: Timestamp) -> bool {
         self.observe(&inner.store, now);
         let Some(entry) = self.queue.first_entry() else { return false };
@@ -255,7 +255,7 @@ impl World {
         true
     }
 
-    /// Reboots a node: down now, back with a new boot ID after `down`. Nothing happens to one that is down already.
+    /// Reboots a node, which returns with a new boot ID after `down`. Does nothing if the node is already down.
     pub fn reboot(&mut self, inner: &mut Inner, node: &str, down: Duration, now: Timestamp) {
         if self.is_down(node) {
             return;
@@ -267,7 +267,8 @@ impl World {
         self.apply(inner, &due, writes, now);
     }
 
-    /// Restarts k3s on a node: kubelet and API server are away for `down`; containers and the boot ID stay.
+    /// Restarts k3s on a node. The kubelet and API server are unavailable for `down`; containers and the boot ID are
+    /// unaffected.
     pub fn restart_k3s(&mut self, inner: &mut Inner, node: &str, down: Duration, now: Timestamp) {
         let (due, leave) = (ClusterEvent::Restarted(node.to_owned()), self.state.settings.server_leave);
         let mut writes = nodes::stop_k3s(&mut self.state, node, leave);
@@ -275,7 +276,7 @@ impl World {
         self.apply(inner, &due, writes, now);
     }
 
-    /// Cuts a node's power for good, until [`Self::power_on`]; also in the middle of a reboot.
+    /// Powers a node off until [`Self::power_on`], even during a reboot.
     pub fn power_off(&mut self, inner: &mut Inner, node: &str, now: Timestamp) {
         let boot = ClusterEvent::Boot(node.to_owned());
         self.queue.retain(|_, due| *due != boot);
@@ -334,7 +335,7 @@ impl World {
 fn create(store: &mut Store, object: Value, now: Timestamp) {
     let Some(kind) = store.kinds().of_object(&object).cloned() else { return };
     let namespace = object::namespace(&object).to_owned();
-    // A refusal (a namespace that ends, a name that is taken) is found again by the next look of the controller.
+    // On an error (terminating namespace, name taken), the controller retries at its next reconcile.
     let _refused = store.create(&kind, &namespace, object, &Context::new(now, "kube-controller-manager"));
 }
 
@@ -356,7 +357,7 @@ fn upsert(store: &mut Store, mut new: Value, now: Timestamp) {
 fn delete(store: &mut Store, key: &ObjectKey, grace_seconds: Option<i64>, now: Timestamp) {
     let Some(kind) = store.kinds().any_version(&key.resource).cloned() else { return };
     let options = DeleteOptions { grace_seconds, ..DeleteOptions::default() };
-    // It may be gone already: then there is nothing to do.
+    // The object may already be gone.
     let _gone = store.delete(&kind, &key.namespace, &key.name, &options, &Context::new(now, "kubelet"));
 }
 
@@ -389,7 +390,7 @@ fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) ->
 /// A world that a driver and a test share.
 pub type SharedWorld = Arc<Mutex<World>>;
 
-/// Lets the world live beside the clients, for ever. It wakes at the next due thing and at every change.
+/// Runs the world forever, concurrently with the clients. Wakes for each due event and each change.
 pub async fn drive(cluster: Arc<Cluster>, world: SharedWorld) {
     let lock = || world.lock().unwrap_or_else(PoisonError::into_inner);
     loop {

@@ -1,7 +1,8 @@
-//! Behaviours of the Kubernetes API that maint relies on, as one list that runs on the API server in memory and on
-//! a real kube-apiserver. Each speaks raw requests over a `kube::Client`, so that codes, headers and bodies count.
+//! A conformance suite for the Kubernetes API behaviors that maint relies on. It runs against both the in-memory API
+//! server and a real kube-apiserver. Each case sends raw requests through a `kube::Client` to check status codes,
+//! headers and bodies.
 //!
-//! All of them were run on kube-apiserver 1.34.4, with and without its controller-manager.
+//! All cases were run against kube-apiserver 1.34.4, with and without kube-controller-manager.
 
 mod custom;
 mod evictions;
@@ -21,24 +22,24 @@ pub use probe::{Failure, Probe, Reply};
 /// What the suite may use.
 #[derive(Debug, Clone)]
 pub struct Capabilities {
-    /// A namespace of its own; it is there and empty but for what controllers put there.
+    /// An existing dedicated namespace that contains only what controllers create.
     pub namespace: String,
-    /// A node that may be cordoned and get foreign status conditions. It needs a label, as every real node has: one
-    /// without any `managedFields` is not tracked.
+    /// A node that the suite may cordon and add status conditions to. It needs a label, as every real node has, because
+    /// field ownership is not tracked for an object without `managedFields`.
     pub node: Option<String>,
-    /// Whether pods may be created in the namespace and made Ready by a patch of their status. They are bound to a
-    /// node that does not exist, so that no kubelet minds them.
+    /// Whether the suite may create pods in the namespace and patch their status to Ready. They are bound to a
+    /// nonexistent node, so no kubelet manages them.
     pub pods: bool,
-    /// Whether a namespace may be created, which is left to end.
+    /// Whether the suite may create a namespace and leave it terminating.
     pub namespaces: bool,
     /// Whether CustomResourceDefinitions may be created.
     pub definitions: bool,
-    /// A revision that the server has forgotten. A real one forgets when it starts: revision 1 is forgotten by an API
-    /// server that was restarted after the first writes, and is not by a fresh one.
+    /// A revision that the server no longer retains. On a real API server, revision 1 qualifies only after a restart
+    /// that follows the first writes.
     pub compacted_revision: Option<u64>,
 }
 
-/// What a behaviour needs.
+/// The capability that a case requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Needs {
     Nothing,
@@ -51,17 +52,17 @@ enum Needs {
 
 type Run = for<'a> fn(&'a Probe) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send + 'a>>;
 
-/// A named behaviour.
+/// A named conformance case.
 struct Behaviour {
     name: &'static str,
     needs: Needs,
     run: Run,
 }
 
-/// Makes the table of a module: names, and the functions of the same name.
+/// Builds a module's table of cases from function names.
 macro_rules! behaviours {
     ($needs:expr, [$($name:ident),+ $(,)?]) => {
-        /// The behaviours of this module.
+        /// The cases of this module.
         pub(super) const BEHAVIOURS: &[super::Behaviour] = &[$(super::Behaviour {
             name: stringify!($name),
             needs: $needs,
@@ -88,8 +89,7 @@ fn all() -> impl Iterator<Item = &'static Behaviour> {
     .flatten()
 }
 
-/// Runs every behaviour that the capabilities allow, one after the other. A name that is missing in the answer
-/// was not allowed.
+/// Runs the cases that the capabilities allow, in sequence. Skipped cases are omitted from the result.
 pub async fn run_all(client: kube::Client, capabilities: &Capabilities) -> Vec<(&'static str, Result<(), Failure>)> {
     let mut found = Vec::new();
     for behaviour in all() {
@@ -142,7 +142,7 @@ mod tests {
         let failed: Vec<_> = found.iter().filter(|(_, result)| result.is_err()).collect();
         assert!(failed.is_empty(), "{failed:#?}");
         assert!(found.len() >= 40, "{}", found.len());
-        // Names become label values, which end at 63 characters.
+        // Names are used as label values, which are limited to 63 characters.
         assert!(found.iter().all(|(name, _)| name.len() <= 63));
         println!("figure conformance.behaviours {} count", found.len());
     }

@@ -1,7 +1,7 @@
-//! A night for people: the same cluster, replicas and kureds as in every night, told while it happens.
+//! The demo: a simulation with the usual cluster, replicas and kured processes, narrated while it runs.
 //!
-//! The service runs on the real client over the API server in memory, not over a socket: so the night is the same one
-//! at every speed and on every machine. Sockets are there for people ([`door`]), who may look at the same cluster.
+//! The service uses the real client with the in-memory API server and no sockets, so the result is the same at every
+//! speed and on every machine. Users can inspect the same cluster through [`listeners`].
 
 pub mod listeners;
 mod narrator;
@@ -33,58 +33,59 @@ use listeners::Listeners;
 use narrator::{NARRATOR_CLIENT, Narrator};
 use pace::{Pace, Pacer};
 
-/// From the beginning of a night to its window.
+/// The time from the start of the demo until its window opens.
 const WINDOW_DELAY: SignedDuration = SignedDuration::from_mins(4);
-/// A night that is not over so long after it should be has failed.
+/// The demo fails if it runs this much longer than expected.
 const OVERRUN_LIMIT: SignedDuration = SignedDuration::from_mins(10);
-/// How often the narrator looks.
+/// How often the narrator polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The seed of every story.
+/// The seed for every demo scenario.
 const SEED: u64 = 1;
 
-/// Who is told.
+/// Receives the demo's output.
 pub trait DemoOutput {
-    /// Something happened.
+    /// Prints a line.
     ///
     /// # Errors
-    /// If nobody hears it; the night ends with it.
+    /// If the output fails, which ends the demo.
     fn line(&mut self, line: &Line) -> io::Result<()>;
 
-    /// Where the night is now; each one takes the place of the last.
+    /// Replaces the live status line.
     ///
     /// # Errors
-    /// As [`Self::line`].
+    /// See [`Self::line`].
     fn live(&mut self, at: Timestamp, text: &str) -> io::Result<()>;
 
-    /// The story is over. Who stays goes on in the same cluster, whose clock is the machine's by then, until this ends.
+    /// Called when the scenario has ended. The cluster keeps running until this future completes. With listeners, its
+    /// clock follows the system clock.
     ///
     /// # Errors
-    /// As [`Self::line`].
+    /// See [`Self::line`].
     fn finished(&mut self, outcome: &Outcome) -> impl Future<Output = io::Result<()>>;
 }
 
-/// How a night came out.
+/// The result of a demo.
 #[derive(Debug)]
 pub struct Outcome {
-    /// What is not as the story must end; empty if it is.
+    /// The differences from the expected result. Empty on success.
     pub differences: Vec<String>,
-    /// The report of the window.
+    /// The window report.
     pub report: Option<MaintenanceReport>,
-    /// When it was over.
+    /// When the scenario ended.
     pub at: Timestamp,
-    /// The night itself.
+    /// The result of the underlying simulation.
     pub simulation: KuredResult,
 }
 
-/// The runtime of a night: one thread, and time that stands still until everybody waits.
+/// Builds the demo's runtime: one thread, with virtual time that advances only when all tasks are idle.
 ///
 /// # Errors
-/// If the operating system refuses what it needs.
+/// If the operating system cannot provide the resources.
 pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build()
 }
 
-/// A night that is told.
+/// A narrated simulation.
 pub struct Demo<'a> {
     scenario: &'a DemoScenario,
     sim: KuredSimulation,
@@ -94,14 +95,15 @@ pub struct Demo<'a> {
 }
 
 impl<'a> Demo<'a> {
-    /// A night that begins at this time, whole minutes. Needs the runtime of [`runtime`]. With a door people can come
-    /// in, and when the story is over the cluster's clock catches up with the machine's.
+    /// Creates a demo that starts at the given time, which must be a full minute. Requires the runtime from
+    /// [`runtime`]. With listeners, users can connect, and the cluster's clock catches up with the system clock after
+    /// the scenario ends.
     #[must_use]
     pub fn new(scenario: &'a DemoScenario, start: Timestamp, pace: Pace, listeners: Option<&'a Listeners>) -> Self {
         let mut setup = scenario.simulation.setup(&plan());
         setup.begin = start;
         setup.settings.windows = scenario.windows(start);
-        // For people who ask for a reboot themselves: kured's double has no sentinel that a pod could make.
+        // Lets users request reboots themselves, because a pod cannot create the fake kured's sentinel.
         setup.settings.action.pod =
             PodAction { enabled: true, image: "demo@sha256:00".to_owned(), ..PodAction::default() };
         if let Some(listeners) = listeners {
@@ -123,12 +125,12 @@ impl<'a> Demo<'a> {
         &self.sim.base.settings
     }
 
-    /// Plays the story to its end, and goes on as long as the audience stays.
+    /// Runs the scenario, then keeps the cluster running until [`DemoOutput::finished`] completes.
     ///
     /// # Errors
-    /// As the audience's, and the door's if it breaks.
+    /// If the output or a listener fails.
     pub async fn run(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
-        let mut ended = Err(io::Error::other("the cluster ended before its night"));
+        let mut ended = Err(io::Error::other("the simulated cluster stopped before the scenario ended"));
         let script = async { ended = self.narrate(output).await };
         let listeners = async {
             match self.listeners {
@@ -165,7 +167,7 @@ impl<'a> Demo<'a> {
         let report = simulation.end.reports.first().cloned();
         let outcome = Outcome { differences, report, at: self.now(), simulation };
         if self.listeners.is_some() {
-            // Nobody reads the trace any more.
+            // The trace is no longer needed.
             self.sim.base.cluster.lock().trace.keep(false);
             self.pacer.set(Pace::SystemClock);
             while self.pacer.is_behind() {
@@ -181,7 +183,7 @@ impl<'a> Demo<'a> {
     }
 }
 
-/// The nodes get other addresses, and their API servers with them.
+/// Assigns new addresses to the nodes and their API servers.
 fn assign_addresses(inner: &mut Inner, addresses: &[IpAddr]) {
     for ((server, node), address) in inner.servers.iter_mut().zip(NODES).zip(addresses) {
         server.address = address.to_string();
@@ -200,7 +202,7 @@ fn plan() -> Plan {
 struct Narration<'a, A> {
     output: &'a mut A,
     narrator: Narrator,
-    /// Steps of the trace that were read.
+    /// The number of trace steps already read.
     cursor: usize,
     printed: Vec<Line>,
 }
@@ -220,7 +222,7 @@ impl<A: DemoOutput> Narration<'_, A> {
         for node in NODES {
             lines.extend(self.narrator.log(node, &sim.kureds.log(node), now));
         }
-        // Those of one look come from several sources; equal times keep their order.
+        // The lines come from several sources. The sort is stable, so lines with equal times keep their order.
         lines.sort_by_key(|line| line.at);
         for line in lines {
             self.output.line(&line)?;
@@ -230,7 +232,7 @@ impl<A: DemoOutput> Narration<'_, A> {
     }
 }
 
-/// Looks and tells, until nobody hears it.
+/// Polls and prints until the output fails.
 async fn poll_until_error<A: DemoOutput>(narration: &RefCell<Narration<'_, A>>, sim: &KuredSimulation) -> io::Error {
     loop {
         if let Err(error) = narration.borrow_mut().poll(sim) {
@@ -241,7 +243,7 @@ async fn poll_until_error<A: DemoOutput>(narration: &RefCell<Narration<'_, A>>, 
 }
 
 impl KuredSimulation {
-    /// The narrator says something.
+    /// Adds a narrator line to the trace.
     fn narrate(&self, text: &str) {
         let mut step = Step::act(NARRATOR_CLIENT, self.base.cluster.clock().now());
         text.clone_into(&mut step.path);
@@ -249,7 +251,7 @@ impl KuredSimulation {
     }
 }
 
-/// A window of one day of the week, in UTC: of every day, yesterday's would have to be reported first.
+/// A window on one weekday, in UTC. With a daily window, maint would first report the previous day's window.
 fn windows(from: Timestamp, duration: SignedDuration) -> Vec<Window> {
     let utc = |at: Timestamp| at.to_zoned(TimeZone::UTC);
     let (start, end) = (utc(from).strftime("%H:%M"), utc(from + duration).strftime("%H:%M"));
@@ -258,6 +260,6 @@ fn windows(from: Timestamp, duration: SignedDuration) -> Vec<Window> {
     let text = format!(
         "expected_duration_seconds = 300\nwindows = [{{ name = \"night\", days = [\"{day}\"], start = \"{start}\", end = \"{end}\", zone = \"UTC\" }}]"
     );
-    // A window that cannot be read is none, and the story does not end as it must.
+    // An invalid window results in no windows, which makes the scenario fail.
     Settings::parse(&text, "demo").map(|settings| settings.windows).unwrap_or_default()
 }

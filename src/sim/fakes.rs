@@ -1,7 +1,7 @@
-//! Doubles of other programs: pure reducers, each written once, and shells that let them live somewhere.
+//! Fakes of other programs: pure reducers, and drivers that connect them to the simulated cluster.
 //!
-//! A double plays its program from what was measured on the real one and read in its source. It shares no code with
-//! the part of maint that talks to the program: two readings of one format find the mistakes of either.
+//! Each fake is based on measurements and the source code of the real program. It shares no code with the part of maint
+//! that talks to that program, so each implementation exposes mistakes in the other.
 
 pub mod alertmanager;
 pub mod driver;

@@ -1,4 +1,4 @@
-//! Faults on requests: by script for the k-th write of a client, or by chance from a seed.
+//! Request faults, either scripted for the k-th write of a client or drawn at random from a seed.
 
 mod catalog;
 
@@ -18,23 +18,23 @@ use crate::random::Random;
 pub enum Fault {
     /// The caller dies; the request never arrives.
     StopBefore,
-    /// The request takes effect, then the caller dies without its answer.
+    /// The request takes effect, and the caller dies before the response.
     StopUnanswered,
-    /// The request is answered; the caller dies at its next request, which never arrives.
+    /// The caller gets the response and dies at its next request, which never arrives.
     StopAnswered,
-    /// The caller stands still with its request on the wire: it arrives when the caller goes on.
+    /// The caller freezes with its request in transit. The request arrives when the caller resumes.
     Freeze,
-    /// The API server answers with this code and does nothing: 409, 429, 500, 503, 504.
+    /// The API server rejects the request with this code: 409, 429, 500, 503 or 504.
     Refuse(u16),
     /// The connection breaks before the request arrives.
     LoseRequest,
-    /// The request takes effect, the connection breaks before the answer.
+    /// The request takes effect, and the connection breaks before the response.
     LoseResponse,
-    /// Never answered, never done.
+    /// The request hangs without taking effect.
     HangBefore,
-    /// Done, never answered.
+    /// The request takes effect and then hangs.
     HangAfter,
-    /// Answered this much later.
+    /// The response is delayed by this duration.
     Delay(Duration),
 }
 
@@ -113,10 +113,10 @@ impl Chances {
     }
 }
 
-/// The clients that are processes of the service begin with this.
+/// The prefix of the client names of maint's replicas.
 const SERVICE: &str = "maint-";
 
-/// The faults of a night.
+/// The request faults and fault counters of a simulation.
 #[derive(Debug)]
 pub struct Faults {
     random: Random,
@@ -139,7 +139,7 @@ impl Default for Faults {
 }
 
 impl Faults {
-    /// Faults by chance for these clients.
+    /// Creates random faults for these clients.
     #[must_use]
     pub fn seeded(seed: u64, chances: Chances, clients: &[&str]) -> Self {
         Self {
@@ -157,19 +157,19 @@ impl Faults {
         }
     }
 
-    /// Puts a fault on the k-th write (from 1) of a client.
+    /// Schedules a fault for the k-th write of a client, counting from 1.
     pub fn on_write(&mut self, client: &str, k: u64, fault: Fault) {
         self.script.insert((client.to_owned(), k), fault);
     }
 
-    /// The chances of evictions.
+    /// Sets the probabilities of eviction faults.
     pub fn on_evictions(&mut self, chances: Chances) {
         self.evictions = chances;
     }
 
-    /// What happens to the next eviction of a client, beside what befalls every request.
+    /// Draws a fault for the next eviction of a client, in addition to the general request faults.
     pub fn next_eviction(&mut self, client: &str) -> Option<Fault> {
-        // Where there is no chance none is drawn: a night without them stays what it was.
+        // Draw nothing if eviction faults are disabled, so that the random sequence does not shift.
         if self.evictions == Chances::default() || !self.clients.contains(client) {
             return None;
         }
@@ -180,14 +180,14 @@ impl Faults {
         Some(self.hit(if matches!(drawn, Fault::Delay(_)) { delay } else { drawn }))
     }
 
-    /// Switches chance off: the time after which everything must heal.
+    /// Disables all random and scripted faults. The cluster must recover after this.
     pub fn heal(&mut self) {
         self.chances = Chances::default();
         self.evictions = Chances::default();
         self.script.clear();
     }
 
-    /// The writes that a client has sent, those that never arrived among them.
+    /// The number of writes that a client has sent, including those that never arrived.
     #[must_use]
     pub fn writes(&self, client: &str) -> u64 {
         self.writes.get(client).copied().unwrap_or(0)
@@ -199,18 +199,18 @@ impl Faults {
         &self.hits
     }
 
-    /// How often each kind of trouble was hit, as [`FaultKind`] counts.
+    /// How often each [`FaultKind`] was hit.
     #[must_use]
     pub const fn kinds(&self) -> &BTreeMap<FaultKind, u64> {
         &self.kinds
     }
 
-    /// Counts what befell the world.
+    /// Counts a fault that occurred.
     pub fn count_fault(&mut self, kind: FaultKind) {
         *self.kinds.entry(kind).or_insert(0) += 1;
     }
 
-    /// Counts an answer that a client got, if it is the service.
+    /// Counts a faulty response if the client is a maint replica.
     pub fn count_response(&mut self, client: &str, kind: Option<FaultKind>) {
         if let Some(kind) = kind.filter(|_| client.starts_with(SERVICE)) {
             self.count_fault(kind);
@@ -222,24 +222,24 @@ impl Faults {
         self.hit(fault)
     }
 
-    /// Is notified when the client has to die. Its driver drops all its tasks then.
+    /// The signal that kills a client. Its supervisor then drops all its tasks.
     pub fn stop_signal(&mut self, client: &str) -> Arc<Notify> {
         Arc::clone(self.stops.entry(client.to_owned()).or_default())
     }
 
-    /// Tells the driver of a client that it is dead.
+    /// Kills a client.
     pub fn stop(&mut self, client: &str) {
         self.stop_signal(client).notify_one();
     }
 
-    /// Says how a client is made to stand still; the answer is notified when a script does so.
+    /// Registers the handle that freezes a client. The returned signal fires when the client is frozen.
     pub fn register_pause(&mut self, client: &str, pause: Pause) -> Arc<Notify> {
         let frozen = Arc::new(Notify::new());
         self.pauses.insert(client.to_owned(), (pause, Arc::clone(&frozen)));
         frozen
     }
 
-    /// Makes a client stand still at once.
+    /// Freezes a client immediately.
     pub fn freeze(&self, client: &str) {
         if let Some((pause, frozen)) = self.pauses.get(client) {
             pause.pause();
@@ -247,7 +247,7 @@ impl Faults {
         }
     }
 
-    /// How a client is made to stand still, if it can be.
+    /// The handle that freezes a client, if it has one.
     #[must_use]
     pub fn pause_of(&self, client: &str) -> Option<Pause> {
         self.pauses.get(client).map(|(pause, _)| pause.clone())

@@ -1,7 +1,7 @@
-//! What must be true of every night: pure checks over its history.
+//! The invariants of every simulation, as pure checks over its history.
 //!
-//! A history is the objects at the start and every step since, with what it changed. Each check replays it and
-//! answers with violations. [`INVARIANTS`] names and describes each check.
+//! A history consists of the initial objects and every step with its changes. Each check replays it and returns
+//! violations. [`INVARIANTS`] names and describes each check.
 
 mod actions;
 mod commands;
@@ -32,16 +32,16 @@ use serde_json::Value;
 use crate::apiserver::ObjectKey;
 use crate::trace::{Step, Trace};
 
-/// Further than that from its begin no opening of a window matters to a night.
+/// Only window occurrences within this distance of the start matter to a simulation.
 const HORIZON: SignedDuration = SignedDuration::from_hours(24);
 
 /// All objects at one moment.
 pub type Objects = BTreeMap<ObjectKey, Arc<Value>>;
 
-/// An opening of a window.
+/// A window occurrence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Occurrence {
-    /// Its id, which its report is called after.
+    /// The ID, which also names its report.
     pub id: String,
     /// When it opens.
     pub starts: Timestamp,
@@ -49,7 +49,7 @@ pub struct Occurrence {
     pub ends: Timestamp,
 }
 
-/// What the checks have to know about the configuration of the night.
+/// The parts of a simulation's configuration that the checks need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
     /// `max_unavailable`
@@ -58,18 +58,18 @@ pub struct Rules {
     pub ignored_nodes: Vec<String>,
     /// The only replica may drain its own node.
     pub allow_self: bool,
-    /// Every kured asks us before it reboots, and nobody else reboots a node.
+    /// Every kured queries maint before it reboots, and nothing else reboots a node.
     pub kured_queries: bool,
-    /// How long after somebody else took a node away the service may still not have seen it: the age of what it decides
-    /// on, and the way of its write.
+    /// How long maint may take to notice that a third party made a node unavailable: the age of its facts plus the
+    /// latency of its write.
     pub notice: SignedDuration,
     /// Clients whose name starts with this are maint's service.
     pub service_prefix: String,
-    /// The openings of windows in the night.
+    /// The window occurrences during the simulation.
     pub occurrences: Vec<Occurrence>,
     /// `expected_duration_seconds`
     pub expected: SignedDuration,
-    /// Texts that must never be written anywhere.
+    /// Strings that must never be written anywhere.
     pub secrets: Vec<String>,
 }
 
@@ -90,7 +90,7 @@ impl Default for Rules {
 }
 
 impl Rules {
-    /// The rules of a night with these settings, which begins then.
+    /// Derives the rules from the settings and the start time of a simulation.
     #[must_use]
     pub fn of(settings: &Settings, start: Timestamp) -> Self {
         let until = start.saturating_add(HORIZON).unwrap_or(Timestamp::MAX);
@@ -108,26 +108,26 @@ impl Rules {
         }
     }
 
-    /// Whether a step is the service's.
+    /// Whether maint performed a step.
     #[must_use]
     pub fn is_by_maint(&self, step: &Step) -> bool {
         step.client.starts_with(&self.service_prefix)
     }
 }
 
-/// A night.
+/// The recorded history of a simulation.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     /// The objects before the first step.
     pub initial: Objects,
     /// The steps.
     pub steps: Vec<Step>,
-    /// The messages that a receiver took, in order: their ids, with what he read.
+    /// The ID and text of each delivered notification, in order.
     pub notifications: Vec<(String, String)>,
 }
 
 impl History {
-    /// The history that a trace tells; `initial` is the store's snapshot from before its first step.
+    /// Builds a history from a trace. `initial` is the store's snapshot before the first step.
     #[must_use]
     pub fn of(initial: Objects, trace: &Trace) -> Self {
         Self { initial, steps: trace.steps().to_vec(), notifications: Vec::new() }
@@ -142,7 +142,7 @@ impl History {
         Violation { invariant, step: self.steps.last().map_or(0, |step| step.number), what }
     }
 
-    /// Calls `look` before each step with the objects as they are then; answers those after the last.
+    /// Calls `visit` for each step with the objects as they were before it. Returns the final objects.
     fn replay(&self, mut visit: impl FnMut(&Objects, &Step)) -> Objects {
         let mut objects = self.initial.clone();
         for step in &self.steps {
@@ -163,14 +163,14 @@ impl History {
     }
 }
 
-/// A broken invariant.
+/// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The name of the invariant.
     pub invariant: &'static str,
-    /// At which step.
+    /// The number of the step.
     pub step: u64,
-    /// What was done, with names.
+    /// A description that names the objects involved.
     pub what: String,
 }
 
@@ -182,7 +182,7 @@ pub type Check = fn(&Rules, &History) -> Vec<Violation>;
 pub enum When {
     /// After every step.
     Always,
-    /// At the end, some time after all trouble stopped.
+    /// At the end, some time after all faults have stopped.
     AtRest,
 }
 
@@ -197,7 +197,7 @@ pub struct Invariant {
     pub when: When,
     /// A one-line description.
     pub description: &'static str,
-    /// Finds where it was broken.
+    /// Finds its violations.
     pub check: Check,
 }
 
@@ -260,19 +260,19 @@ pub const INVARIANTS: &[Invariant] = &[
     at_rest("L4", "notifications-delivered",
         "every notification was delivered or reported as undeliverable", reporting::notifications_delivered),
     at_rest("L5", "requests-handled",
-        "every node that kured asked for was rebooted or has a Maintenance that says why not", rest::requests_handled),
+        "every node that kured requested was rebooted or has a Maintenance that explains why not", rest::requests_handled),
     at_rest("L6", "leader-exists", "a replica holds and renews the Lease", leadership::leader_exists),
     at_rest("L8", "windows-reported", "every window occurrence has a report", window::every_window_is_reported),
 ];
 
-/// The evictions that were asked for and arrived, in order: the uid that each names, and when.
+/// The pod UID and time of each eviction request that reached the API server, in order.
 #[must_use]
 pub fn evictions_of(history: &History) -> Vec<(String, jiff::Timestamp)> {
     let arrived = history.steps.iter().filter(|step| views::is_eviction(step) && step.code != 0);
     arrived.filter_map(|step| Some((views::evicted_uid(step)?, step.at))).collect()
 }
 
-/// `kured-lock-respected`: what is written into kured's lock, and what kured does with it.
+/// `kured-lock-respected`: checks both maint's and kured's use of the lock.
 fn check_kured_lock_and_grants(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = actions::kured_lock_is_respected(rules, history);
     found.extend(kured::kured_acts_on_grant(rules, history));
@@ -284,7 +284,7 @@ fn check(when: When, rules: &Rules, history: &History) -> Vec<Violation> {
     selected.flat_map(|one| (one.check)(rules, history)).collect()
 }
 
-/// Runs the checks of a night at rest.
+/// Runs the checks that hold at the end of a simulation.
 #[must_use]
 pub fn check_rest(rules: &Rules, history: &History) -> Vec<Violation> {
     check(When::AtRest, rules, history)
@@ -302,7 +302,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Hand-made nights, good and bad ones, for each invariant.
+    /// Handwritten valid and invalid histories for each invariant.
     const CASES: &[(&str, &[Row])] = &[
         ("max-unavailable", nodes::tests::MAX_UNAVAILABLE),
         ("inside-window", window::tests::INSIDE_WINDOW),
@@ -344,7 +344,7 @@ mod tests {
             let rows: Vec<Row> = sets.flat_map(|(_, rows)| rows.iter().copied()).collect();
             HistoryBuilder::assert_rows(invariant, &rows);
             let rejected = rows.iter().filter(|row| row.1).count();
-            assert!(rejected > 0 && rejected < rows.len(), "{} needs a bad night and a good one", invariant.name);
+            assert!(rejected > 0 && rejected < rows.len(), "{} needs a valid and an invalid history", invariant.name);
             bad += rejected;
             good += rows.len() - rejected;
         }

@@ -1,7 +1,7 @@
-//! The simulated cluster of maint: an API server in memory, a world in virtual time, faults, invariants.
+//! maint's simulated cluster: an in-memory API server, controllers in virtual time, faults and invariants.
 //!
-//! Everything is deterministic: one seed and paused time give the same night, byte for byte. So there is no clock
-//! but [`clock::Clock`], no chance but [`random::Random`], and no unordered map.
+//! Simulations are deterministic: with paused time, a seed always produces the same trace. The crate therefore uses
+//! only [`clock::Clock`] for time, only [`random::Random`] for randomness, and no unordered maps.
 
 pub mod apiserver;
 pub mod batch;

@@ -1,10 +1,13 @@
-//! The hunt for planted bugs: for each of them nights are played, on which the true code is clean, until a check
-//! complains. So the checks of the simulated cluster are checked.
+//! Mutation tests for the invariants. For each mutant, simulations run until one violates an invariant that the
+//! unmodified code satisfies.
 //!
-//! `cargo test --release -p maint-sim --features planted mutants -- --nocapture`. A hunt begins at a seed that is known
-//! to meet the bug; `MAINT_SIM_PLANTED_FIRST=1` begins at the first one, `MAINT_SIM_PLANTED=evicts-by-name` hunts for one
-//! bug alone, and `MAINT_SIM_PLANTED_IN` looks for it in other nights: `plain drain`, `crash drain`, `slow drain`,
-//! `kured in-order`, `kured-by-chance`, `sweep plain`.
+//! Run `cargo test --release -p maint-sim --features planted mutants -- --nocapture`. Each search starts at a seed that
+//! is known to expose the mutant.
+//!
+//! - `MAINT_SIM_PLANTED_FIRST=1` starts at seed 1 instead.
+//! - `MAINT_SIM_PLANTED=evicts-by-name` tests only that mutant.
+//! - `MAINT_SIM_PLANTED_IN` selects other simulations: `plain drain`, `crash drain`, `slow drain`, `kured in-order`,
+//!   `kured-by-chance` or `sweep plain`.
 
 mod cases;
 mod searches;
@@ -22,46 +25,46 @@ use crate::scenarios::{self, Plan, REPLICAS, Scenario, Transport};
 
 use searches::SEARCHES;
 
-/// Nights by chance that are played for one bug at most.
+/// The maximum number of random simulations per mutant.
 const MAX_RANDOM_SEEDS: u64 = 2_000;
-/// The same of a scenario, whose nights differ by little.
+/// The maximum for a fixed scenario, whose seeds differ little.
 const MAX_SCENARIO_SEEDS: u64 = 10;
-/// A leader has no more writes than that.
+/// An upper bound on the leader's writes in a scenario.
 const MAX_WRITES: u64 = 60;
 
-/// Which nights are played for a bug; what a seed is in them.
+/// The simulations that run for a mutant, and the meaning of the seed in them.
 #[derive(Debug, Clone, Copy)]
 enum Source {
-    /// A scenario with nothing by chance but its identities.
+    /// A scenario in which only the identifiers are random.
     Plain(&'static str),
-    /// A scenario in which the first leader dies at its write of that number.
+    /// A scenario in which the first leader dies at the write that the seed numbers.
     Crash(&'static str),
-    /// A scenario whose requests are often answered late, by chance.
+    /// A scenario with frequent random response delays.
     Slow(&'static str),
     /// A scenario with kured.
     Kured(&'static str),
-    /// kured by chance: the night of a seed.
+    /// A random simulation with kured.
     KuredRandom,
-    /// The nights of a seed that `maint sim` plays, those of one family.
+    /// The simulations of one family in `maint sim`.
     Sweep(Family),
 }
 
-/// A hunt for one bug.
+/// The search for one mutant.
 struct Search {
     bug: Mutant,
     source: Source,
-    /// A seed that is known to meet it.
+    /// A seed that is known to expose the mutant.
     first: u64,
 }
 
-/// What broke: the invariants, and the first sentence.
+/// The violated invariants and the message of the first violation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Violations {
     invariants: BTreeSet<&'static str>,
     what: String,
 }
 
-/// Takes the bug out again, whatever happens to the night.
+/// Disables the mutant on drop, even if the simulation panics.
 struct MutantGuard;
 
 impl Drop for MutantGuard {
@@ -71,7 +74,7 @@ impl Drop for MutantGuard {
 }
 
 impl Source {
-    /// The nights of a text, as a person asks for them.
+    /// Parses the value of `MAINT_SIM_PLANTED_IN`.
     fn parse(text: &'static str) -> Option<Self> {
         let (kind, name) = text.split_once(' ').unwrap_or((text, ""));
         Some(match kind {
@@ -85,7 +88,7 @@ impl Source {
         })
     }
 
-    /// How many are played for one bug at most.
+    /// The maximum number of seeds per mutant.
     const fn max_seeds(self) -> u64 {
         match self {
             Self::Plain(_) | Self::Kured(_) => MAX_SCENARIO_SEEDS,
@@ -94,7 +97,7 @@ impl Source {
         }
     }
 
-    /// Plays the night of a seed; none where these nights have none of it.
+    /// Runs the simulation of a seed. Returns `None` if the seed belongs to another family.
     fn simulate(self, bug: Option<Mutant>, seed: u64) -> Option<Violations> {
         plant(bug);
         let _planted = MutantGuard;
@@ -149,14 +152,14 @@ fn named(name: &str) -> &'static Scenario {
     own.or_else(|| Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"))
 }
 
-/// How a hunt ended.
+/// The result of a successful search.
 struct Caught {
     seed: u64,
     simulations: u64,
     broken: Violations,
 }
 
-/// Plays nights until a check complains of one on which the true code is clean.
+/// Runs simulations until the mutant violates an invariant on a seed that passes without it.
 fn search(bug: Mutant, source: Source, first: u64, dirty: &mut Vec<String>) -> Option<Caught> {
     let mut simulations = 0;
     for seed in first..first + source.max_seeds() {
@@ -180,17 +183,17 @@ fn planted_mutants_are_caught_and_every_invariant_catches_one() {
     let mut by_name: BTreeMap<&str, usize> = INVARIANTS.iter().map(|one| (one.name, 0)).collect();
     let source: Option<Source> = std::env::var("MAINT_SIM_PLANTED_IN").ok().map(|text| {
         let text: &'static str = text.leak();
-        Source::parse(text).unwrap_or_else(|| panic!("no such nights: {text}"))
+        Source::parse(text).unwrap_or_else(|| panic!("invalid MAINT_SIM_PLANTED_IN: {text}"))
     });
     let (mut caught, mut missed, mut dirty) = (0, Vec::new(), Vec::new());
     let hunts: Vec<&Search> =
         SEARCHES.iter().filter(|one| only.as_deref().is_none_or(|only| only == one.bug.name())).collect();
-    assert!(!hunts.is_empty(), "there is no bug {only:?}");
+    assert!(!hunts.is_empty(), "unknown mutant {only:?}");
     for one in &hunts {
         let (name, about) = (one.bug.name(), one.bug.about());
         let source = source.unwrap_or(one.source);
         let Some(found) = search(one.bug, source, first.unwrap_or(one.first), &mut dirty) else {
-            println!("planted {name}: NOT FOUND in {source:?} ({about})");
+            println!("mutant {name}: NOT FOUND in {source:?} ({about})");
             missed.push(name);
             continue;
         };
@@ -198,7 +201,7 @@ fn planted_mutants_are_caught_and_every_invariant_catches_one() {
         let Caught { seed, simulations, broken } = found;
         let invariants = broken.invariants.iter().copied().collect::<Vec<_>>().join(" ");
         println!(
-            "planted {name}: {invariants} at seed {seed} of {:?}, night {simulations} of this hunt ({about}): {}",
+            "mutant {name}: {invariants} at seed {seed} of {:?}, simulation {simulations} ({about}): {}",
             source, broken.what
         );
         for invariant in &broken.invariants {
@@ -209,15 +212,15 @@ fn planted_mutants_are_caught_and_every_invariant_catches_one() {
     println!("figure planted.caught {caught} bugs");
     let silent: Vec<&str> = by_name.iter().filter(|(_, count)| **count == 0).map(|(invariant, _)| *invariant).collect();
     println!("figure planted.invariants {} count", by_name.len() - silent.len());
-    println!("each invariant was broken by so many bugs: {by_name:?}");
-    assert_eq!(dirty, Vec::<String>::new(), "the true code is not clean on these nights");
+    println!("mutants caught per invariant: {by_name:?}");
+    assert_eq!(dirty, Vec::<String>::new(), "the unmodified code violates invariants in these simulations");
     assert_eq!(missed, Vec::<&str>::new());
     if only.is_none() {
-        assert_eq!(silent, Vec::<&str>::new(), "no planted bug breaks these");
+        assert_eq!(silent, Vec::<&str>::new(), "no mutant violates these invariants");
     }
 }
 
-/// A bug that nobody hunts proves nothing, and a name is one bug's.
+/// Every mutant has exactly one search and a unique name.
 #[test]
 fn every_planted_mutant_has_one_search() {
     let mut hunted: Vec<Mutant> = SEARCHES.iter().map(|hunt| hunt.bug).collect();
@@ -227,7 +230,7 @@ fn every_planted_mutant_has_one_search() {
     assert_eq!(names.len(), Mutant::ALL.len());
 }
 
-/// The scenarios of the hunt end as they must with the true code, and break nothing.
+/// Without a mutant, the scenarios end as expected and violate no invariant.
 #[test]
 fn scenarios_pass_without_a_planted_mutant() {
     plant(None);

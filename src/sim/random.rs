@@ -1,11 +1,11 @@
-//! The one source of chance: SplitMix64, so that a seed is a night on every machine.
+//! The only source of randomness. It uses SplitMix64, so a seed produces the same simulation on every machine.
 
 /// A seeded generator. Not for secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Random(u64);
 
 impl Random {
-    /// The generator of a seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
@@ -25,31 +25,31 @@ impl Random {
         if bound == 0 { 0 } else { self.next() % bound }
     }
 
-    /// True with a probability of `per_mille` in a thousand; nothing is drawn for 0, so that a fault which is off
-    /// does not shift the others.
+    /// Returns true with a probability of `per_mille` in 1000. Draws nothing for 0, so that a disabled fault does not
+    /// shift the sequence.
     pub const fn chance(&mut self, per_mille: u32) -> bool {
         per_mille > 0 && self.below(1000) < per_mille as u64
     }
 
-    /// One of these; there is at least one.
+    /// Picks an element of a non-empty array.
     pub fn one_of<T: Copy, const N: usize>(&mut self, list: [T; N]) -> T {
         const { assert!(N > 0) };
         list[usize::try_from(self.below(N as u64)).unwrap_or(0)]
     }
 
-    /// One of a list that may be empty.
+    /// Picks an element of a slice, or `None` if it is empty.
     pub fn pick<T: Copy>(&mut self, list: &[T]) -> Option<T> {
         list.get(usize::try_from(self.below(list.len() as u64)).ok()?).copied()
     }
 
-    /// Letters as the API server's name generator uses them (`k8s.io/apimachinery/pkg/util/rand`).
+    /// A name suffix like those of the API server (`k8s.io/apimachinery/pkg/util/rand`).
     pub fn suffix(&mut self, length: usize) -> String {
         const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
         let letter = |drawn: u64| LETTERS[usize::try_from(drawn).unwrap_or(0)];
         (0..length).map(|_| char::from(letter(self.below(LETTERS.len() as u64)))).collect()
     }
 
-    /// A text in the form of a version 4 UUID.
+    /// A string in the format of a version 4 UUID.
     pub fn uuid(&mut self) -> String {
         let (a, b) = (self.next(), self.next());
         format!(

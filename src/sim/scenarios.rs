@@ -1,11 +1,11 @@
-//! Simulations: real replicas of the service on the simulated cluster, with users and faults.
+//! Simulations: real maint replicas on the simulated cluster, with users and faults.
 //!
 //! `runner` runs every simulation. Each family supplies a [`Setup`], a script and its own view of the final state:
 //! [`scenario`] maintains one node, [`kured`] lets kured reboot three, and [`round`] works through a random cluster.
 //!
-//! Nothing of the service is replaced but the connection: election, observer, drivers, writer and delivery are the
-//! ones that run on a real cluster. What the connection is, the [`Transport`] says: the real client, or typed ports. A
-//! seed and a plan are the whole night in a shell: the same pair gives the same trace.
+//! Only the connection is replaced: election, observer, reconcilers, writer and delivery are the production code. The
+//! [`Transport`] selects the real client or typed ports. For a given transport, the same seed and plan produce the same
+//! trace.
 
 pub mod defaults;
 mod drains;
@@ -37,36 +37,36 @@ pub use transport::Transport;
 
 use crate::faults::{Chances, Fault, FaultKind};
 
-/// The node that is maintained. Its API server is the one that the first replica talks to.
+/// The node under maintenance. The first replica connects to its API server.
 pub const TARGET: &str = "n1";
-/// The record.
+/// The name of the Maintenance.
 pub const RECORD: &str = "n1-night";
 /// The replicas.
 pub const REPLICAS: [&str; 2] = ["maint-1", "maint-2"];
-/// When every night begins.
+/// The start time of every simulation.
 const START: &str = "2026-11-30T02:00:00Z";
-/// When every night begins, as a time.
+/// The start time as a timestamp.
 fn start_time() -> Timestamp {
     START.parse().unwrap_or(Timestamp::UNIX_EPOCH)
 }
 
-/// What a night is made of.
+/// The seed and faults of a simulation.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// Seed of everything that is left to chance.
+    /// The seed for all random choices.
     pub seed: u64,
-    /// A fault on the k-th write of a replica, and what happens to the process.
+    /// Scripted faults, each for the k-th write of a replica.
     pub script: Vec<(&'static str, u64, Fault)>,
-    /// Faults by chance, until [`Plan::chaos`] is over.
+    /// Random request faults, active during [`Plan::chaos`].
     pub chances: Chances,
-    /// Faults of evictions alone, until then too.
+    /// Random eviction faults, active during the same period.
     pub evictions: Chances,
-    /// What makes the drain hard.
+    /// Faults that make the drain difficult.
     pub workload_faults: Vec<inject::workloads::WorkloadFault>,
-    /// How long chance reigns after the record was made; zero is not at all.
+    /// How long random faults last after the Maintenance is created. Zero disables them.
     pub chaos: Duration,
-    /// Crashes of whoever leads, and cuts of API servers, in a night under chance.
+    /// Whether replicas crash and API servers become unreachable at random.
     pub outages: bool,
-    /// What befalls the service, the world and its people instead, one at a time.
+    /// Events to inject instead, one at a time.
     pub events: Vec<FaultKind>,
 }

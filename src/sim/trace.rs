@@ -1,4 +1,4 @@
-//! The trace of a night: every request, what it changed, and one hash over all of it.
+//! The trace of a simulation: every request, what it changed, and a hash of it all.
 
 use std::sync::Arc;
 
@@ -9,24 +9,24 @@ use crate::apiserver::Change;
 use crate::apiserver::request::{Request, Target};
 use crate::random::{FNV_OFFSET, fnv1a};
 
-/// One request, or one act of the world.
+/// One request, or one action of the world.
 #[derive(Debug, Clone)]
 pub struct Step {
-    /// Position in the night, from 1.
+    /// The position in the trace, starting at 1.
     pub number: u64,
-    /// When.
+    /// When it occurred.
     pub at: Timestamp,
-    /// When it was sent: earlier, where it was held up on its way.
+    /// When it was sent. Earlier than `at` if it was delayed.
     pub sent: Timestamp,
-    /// Who; acts of the cluster's own parts are `world`.
+    /// The client name. The cluster's own components are `world`.
     pub client: String,
-    /// Verb as authorization has it; `act` for the world.
+    /// The authorization verb, or `act` for the world.
     pub verb: &'static str,
     /// Path.
     pub path: String,
     /// API group.
     pub group: String,
-    /// Resource; empty where the path names none.
+    /// The resource. Empty for a non-resource path.
     pub resource: String,
     /// Namespace.
     pub namespace: String,
@@ -43,7 +43,7 @@ pub struct Step {
 }
 
 impl Step {
-    /// A step of a request that has no answer yet.
+    /// A step for a request that has no response yet.
     #[must_use]
     pub fn of(request: &Request, client: &str, at: Timestamp) -> Self {
         let mut step = Self::act(client, at);
@@ -94,7 +94,7 @@ impl Step {
     }
 }
 
-/// The log of a night.
+/// The log of a simulation.
 #[derive(Debug)]
 pub struct Trace {
     hash: u64,
@@ -110,7 +110,7 @@ impl Default for Trace {
 }
 
 impl Trace {
-    /// Whether steps are kept; without, only the hash grows.
+    /// Sets whether steps are retained. If not, only the hash is updated.
     pub const fn keep(&mut self, keep: bool) {
         self.keep = keep;
     }
@@ -128,25 +128,25 @@ impl Trace {
         }
     }
 
-    /// Says of the steps from this index on when they were sent.
+    /// Sets the send time of all steps from this index on.
     pub fn set_sent(&mut self, from: usize, at: Timestamp) {
         self.steps.iter_mut().skip(from).for_each(|step| step.sent = at);
     }
 
-    /// Lets the hash grow by a read that leaves no step.
+    /// Adds a read that has no step to the hash.
     pub fn note(&mut self, parts: &[&[u8]]) {
         for part in parts {
             self.hash = fnv1a(self.hash, part);
         }
     }
 
-    /// The steps that were kept.
+    /// The retained steps.
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps
     }
 
-    /// Takes the steps that were kept; numbers and hash go on.
+    /// Takes the retained steps. The numbering and the hash continue.
     #[must_use]
     pub fn take(&mut self) -> Vec<Step> {
         std::mem::take(&mut self.steps)
@@ -159,8 +159,8 @@ impl Trace {
     }
 }
 
-/// The hash goes on over a document, without making a text of it: each value with a mark of its kind before it, and of
-/// its end where it has parts.
+/// Adds a document to the hash without serializing it. Each value has a type marker, and compound values have an end
+/// marker.
 fn hash_value(hash: u64, value: &Value) -> u64 {
     match value {
         Value::Null => fnv1a(hash, b"0"),

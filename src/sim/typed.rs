@@ -1,10 +1,10 @@
-//! The typed shell: the engine's ports on the store itself, without HTTP and without text, for the mass of nights.
+//! The typed transport implements the engine's ports directly on the store, without HTTP or serialization, for large
+//! batches.
 //!
-//! What lies above the ports is the service as it runs on a real cluster: observer, prober, writer, drivers, elector.
-//! What lies below is the same store behind the same [`Passage`], so that servers are cut, faults befall and writes
-//! leave steps in the trace as in the shell with the real client. Three things differ: an object is decoded once a
-//! change instead of once a look ([`Decoded`]), a list is one page however long, and a read leaves no step in the
-//! trace, only its mark in the hash.
+//! The code above the ports is the real service. Below them are the same store and [`Passage`] as with the real client,
+//! so outages, faults and the tracing of writes are identical. Three things differ: an object is decoded once per
+//! change instead of once per read ([`Decoded`]), a list is always one page, and a read updates the hash but adds no
+//! step to the trace.
 
 mod calls;
 mod decoded;
@@ -33,7 +33,7 @@ pub use watches::TypedWatches;
 use crate::apiserver::http::{Cluster, Inner};
 use crate::apiserver::link::{ServerCall, ServerLink};
 
-/// A client's ways to the API: the one that answered last is taken, as with the real client.
+/// A client's API endpoints. As with the real client, the one that responded last is used.
 #[derive(Clone)]
 pub struct ApiEndpoints {
     cluster: Arc<Cluster>,
@@ -44,18 +44,18 @@ pub struct ApiEndpoints {
 }
 
 impl ApiEndpoints {
-    /// Ways through these API servers, the first one first, for a client that trace and faults know by this name.
+    /// Creates endpoints for these API servers, in order. `client` is the name used in the trace and for faults.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, client: &'static str, order: Vec<usize>, clock: Clock) -> Self {
         Self { cluster, client, order, rotation: Rotation::default(), clock }
     }
 
-    /// Asks by the way whose turn it is.
+    /// Sends a request to the current endpoint.
     async fn send<S: ServerCall>(&self, request: &S) -> Result<S::Response, String> {
         self.send_with(request, |_, response| response).await
     }
 
-    /// The same; `keep` also gets the API server that answered.
+    /// Like `send`, but also passes the index of the responding API server to `keep`.
     async fn send_with<S: ServerCall, T>(
         &self,
         request: &S,
@@ -63,15 +63,15 @@ impl ApiEndpoints {
     ) -> Result<T, String> {
         let turn = self.rotation.start_attempt(self.order.len());
         let server = turn.index().and_then(|passage| self.order.get(passage)).copied();
-        let server = server.ok_or("no way to the API is known")?;
+        let server = server.ok_or("no API endpoint is known")?;
         let response = send_to(&self.cluster, server, self.client, request).await?;
         turn.mark_responded();
         Ok(keep(server, response))
     }
 }
 
-/// Asks one API server. Others have their turn while the question is on its way, so that whoever reads and then writes
-/// can be overtaken in between, as with a real connection; no time passes.
+/// Sends a request to one API server. It yields first, without advancing time, so that other tasks can run between a
+/// read and a write, as with a real connection.
 async fn send_to<S: ServerCall>(
     cluster: &Cluster,
     server: usize,
@@ -83,7 +83,7 @@ async fn send_to<S: ServerCall>(
     response.map_err(|kind| std::io::Error::from(kind).to_string())
 }
 
-/// A read in the trace: no step, but the hash shows who read what, when, in which state, and with which code.
+/// Adds a read to the trace's hash (client, resource, revision, code and time) without adding a step.
 fn trace_read(inner: &mut Inner, passage: &ServerLink<'_>, what: &str, code: u16, at: Timestamp) {
     let state = inner.store.revision().to_be_bytes();
     let time = at.as_nanosecond().to_be_bytes();

@@ -1,4 +1,4 @@
-//! All cases of the cluster tests. Each proves something and restores what it broke; `reset` comes between them anyway.
+//! The cluster test cases. Each case restores what it broke, and the cluster is also reset between cases.
 
 pub mod check;
 mod conformance;
@@ -34,7 +34,7 @@ use anyhow::Result;
 use crate::harness::Cluster;
 use crate::harness::wait::Limit;
 
-/// What a case's function gives.
+/// The future that a case returns.
 type Run = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
 
 /// One test.
@@ -44,7 +44,7 @@ pub struct Case {
     pub run: Box<dyn Fn(Arc<Cluster>) -> Run + Send + Sync>,
 }
 
-/// Makes a case of an async function.
+/// Creates a case from an async function.
 pub fn case<F, R>(name: &'static str, run: F) -> Case
 where
     F: Fn(Arc<Cluster>) -> R + Send + Sync + 'static,

@@ -1,9 +1,8 @@
-//! maint's drain against `kubectl drain`: the same node, pods and API servers, one after the other in one run.
+//! Benchmarks maint's drain against `kubectl drain` on the same node, pods and API servers.
 //!
-//! A *cell* (`cell.rs`) says how many pods there are, how long each needs to end, and which budgets hold them. Its pods
-//! are put on the node by their ReplicaSets (`workload.rs`), drained by each side in turn (`sides.rs`), and watched by the
-//! bench itself (`watch.rs`). What is compared are times of that watch and of the API servers' audit log, and the best
-//! time that there could be (`limit.rs`).
+//! A *cell* (`cell.rs`) defines the number of pods, their termination time and their budgets. ReplicaSets place the
+//! pods on the node (`workload.rs`), each side drains them in turn (`sides.rs`), and the benchmark watches them
+//! (`watch.rs`). Times from the watch and the audit log are compared with the best possible time (`limit.rs`).
 
 pub mod cell;
 pub mod cpu;

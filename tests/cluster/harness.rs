@@ -1,7 +1,7 @@
-//! The test cluster: a real control plane in network namespaces, with doubles for what a machine would be needed for.
+//! The test cluster: a real control plane in network namespaces, with fakes for the parts that need a real machine.
 //!
-//! `Cluster::up` brings it up; `power`, `tunnels` and the like are its verbs (`verbs.rs`), `reset` (`reset.rs`) puts it back
-//! to healthy. Everything ends with `shutdown`, also on Ctrl-C.
+//! `Cluster::up` starts it, `operations.rs` injects faults, and `reset` restores a healthy state. `shutdown` stops
+//! everything, also on Ctrl-C.
 
 pub mod admission;
 pub mod audit;
@@ -64,12 +64,12 @@ pub fn node_index(name: &str) -> Result<usize> {
         .with_context(|| format!("no node {name}; there are worker1 to worker{NODES}"))
 }
 
-/// The time in whole seconds, as records have it.
+/// The current time in seconds, as object statuses store it.
 pub fn now() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// The time in microseconds, as leases and the audit log have it.
+/// The current time in microseconds, as Leases and the audit log store it.
 pub fn now_micros() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%6fZ").to_string()
 }
@@ -80,7 +80,7 @@ pub struct Cluster {
     pub kubelets: Arc<[Kubelet]>,
     /// The `EtcdIsVoter` conditions.
     pub voters: Voters,
-    /// The stand-in for the metrics server.
+    /// The fake metrics server.
     pub metrics: Metrics,
     pub longhorn: Longhorn,
     pub servers_follow: Arc<AtomicBool>,
@@ -88,7 +88,7 @@ pub struct Cluster {
     pub binaries: Binaries,
     pub network: Network,
     pub hub: Runtime,
-    // Their threads hold the namespaces of the nodes, where proxies and kubelets live.
+    // These runtimes keep the nodes' namespaces open and run their proxies and kubelets.
     pub nodes: Vec<Runtime>,
     pub run: Arc<RunFolder>,
     down: AtomicBool,
@@ -98,7 +98,7 @@ impl Cluster {
     /// Builds what is missing, starts everything, and waits until it is healthy.
     pub fn up() -> Result<Arc<Self>> {
         check_machine()?;
-        // The namespaces need no other provider; a choice by features alone would fail when a second one is compiled in.
+        // Select the provider explicitly. Selection by feature fails when a second provider is compiled in.
         rustls::crypto::ring::default_provider().install_default().ok();
         let target = target_folder();
         let binaries = Binaries::prepare()?;
@@ -167,13 +167,13 @@ impl Cluster {
         self.hub.run(future)
     }
 
-    /// Ends everything and removes the namespaces and the folder. Does nothing the second time.
+    /// Stops everything and removes the namespaces and the run directory. Idempotent.
     pub fn shutdown(&self) {
         if self.down.swap(true, Ordering::Relaxed) {
             return;
         }
         let start = Instant::now();
-        // A server that is told to end waits for its watches to end first, and these are ours.
+        // A terminating API server waits for open watches, so close the kubelets' watches first.
         for kubelet in self.kubelets.iter() {
             kubelet.down();
         }
@@ -183,7 +183,7 @@ impl Cluster {
         println!("figure cluster_shutdown {:.1} s", start.elapsed().as_secs_f64());
     }
 
-    /// Keeps logs and certificates after the end.
+    /// Retains logs and certificates after shutdown.
     pub fn keep_logs(&self) {
         self.run.keep();
     }
@@ -195,7 +195,7 @@ impl Drop for Cluster {
     }
 }
 
-/// Ctrl-C and SIGTERM end the cluster and then this program.
+/// Shuts the cluster down and exits on Ctrl-C or SIGTERM.
 async fn on_signal(cluster: Weak<Cluster>) {
     let (Ok(mut interrupt), Ok(mut terminate)) = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()))
     else {
@@ -205,7 +205,7 @@ async fn on_signal(cluster: Weak<Cluster>) {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
     }
-    eprintln!("cluster: interrupted, ending everything");
+    eprintln!("cluster: interrupted, shutting down");
     let ended = tokio::task::spawn_blocking(move || cluster.upgrade().map(|cluster| cluster.shutdown()));
     ended.await.ok();
     std::process::exit(130);
@@ -223,13 +223,13 @@ async fn serve_reboots(cluster: Weak<Cluster>, mut requests: mpsc::UnboundedRece
     }
 }
 
-/// Says what is missing before anything is made.
+/// Checks the prerequisites before anything is created.
 fn check_machine() -> Result<()> {
     if !cfg!(target_os = "linux") {
         bail!("the cluster tests need Linux: they use its network namespaces");
     }
     if !nix::unistd::geteuid().is_root() {
-        bail!("the cluster tests need root: they make network namespaces");
+        bail!("the cluster tests need root to create network namespaces");
     }
     for (program, package) in [
         ("ip", "iproute2"),

@@ -6,7 +6,7 @@
     clippy::print_stderr,
     clippy::unused_self,
     clippy::unused_async,
-    reason = "real processes need real time; a harness talks; its verbs read alike"
+    reason = "real processes need real time, a harness prints its progress, and its operations have uniform signatures"
 )]
 
 mod cases;
@@ -23,7 +23,7 @@ use cases::Case;
 use harness::Cluster;
 use harness::trials::{self, Shared};
 
-/// How long each case took, in the order in which they ran, and how long its reset.
+/// The duration of each case and of its reset, in execution order.
 static TIMES: Mutex<Vec<(&str, Duration, Duration)>> = Mutex::new(Vec::new());
 
 fn main() -> ExitCode {
@@ -46,7 +46,7 @@ fn main() -> ExitCode {
     trials::run(arguments, &cluster, trials, print_times)
 }
 
-/// Where a run's time went. libtest-mimic prints results itself and has no place for it there.
+/// Prints the duration of each case, which libtest-mimic's output has no place for.
 fn print_times() {
     let times = TIMES.lock().unwrap_or_else(PoisonError::into_inner);
     for (name, duration, _) in times.iter() {
@@ -67,7 +67,7 @@ fn run(case: &Case, cluster: &Arc<Cluster>) -> Result<(), Failed> {
             Err(_) => Err(anyhow!("limit `{}` of {} s reached by {name}", limit.name, limit.duration.as_secs())),
         }
     });
-    // Also after a failure or a panic: the next case finds a healthy cluster.
+    // Reset even after a failure or panic, so that the next case finds a healthy cluster.
     let (again, duration) = (cluster.clone(), start.elapsed());
     let reset = cluster.run_inside(async move { again.reset().await });
     let times = (name, duration, start.elapsed().saturating_sub(duration));

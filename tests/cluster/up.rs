@@ -1,4 +1,4 @@
-//! The test cluster for a person: `up` brings it up and stays, the other verbs speak to the running one.
+//! Runs the test cluster interactively. `up` starts it, and the other subcommands control the running cluster.
 
 #![allow(
     clippy::disallowed_methods,
@@ -6,7 +6,7 @@
     clippy::print_stderr,
     clippy::unused_self,
     clippy::unused_async,
-    reason = "real processes need real time; a harness talks; its verbs read alike"
+    reason = "real processes need real time, a harness prints its progress, and its operations have uniform signatures"
 )]
 
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -28,22 +28,22 @@ use harness::proxy::Tunnel;
 use harness::{Cluster, node_index, node_name, objects};
 
 const HELP: &str = "\
-verbs, to be given to a second `cargo run -p maint-cluster --bin control-plane --`:
-  status                                  nodes, servers, tunnels
+subcommands, for a second `cargo run -p maint-cluster --bin control-plane --`:
+  status                                  show nodes, servers and tunnels
   cut SERVER NODE [drop|keep|hang]        break a tunnel: drop live connections (default), keep them, or hang
-  mend [SERVER NODE]                      make one tunnel or all of them whole
-  reboot NODE [SECONDS]                   off, and on again after 8 s
+  mend [SERVER NODE]                      restore one tunnel or all tunnels
+  reboot NODE [SECONDS]                   power off, then on after SECONDS (default 8)
   power-off NODE | power-on NODE          the same in two steps
-  healthz NODE ok|bad                     what its kubelet says of itself
+  healthz NODE ok|bad                     set the kubelet's health
   stop-api SERVER [kill|term] | start-api SERVER
-  freeze-api SERVER | thaw-api SERVER     it takes connections and answers nothing
-  servers-follow yes|no                   whether a node's API server goes down with it (yes)
+  freeze-api SERVER | thaw-api SERVER     a frozen server accepts connections but does not respond
+  servers-follow yes|no                   whether a node's API server goes down with it (default yes)
   volume NAME healthy|rebuilding|degraded|single|faulted [NODE]
   longhorn-setting NAME VALUE
-  metrics on|off                          the autoscaler's metrics
-  voter NODE member|learner|silent        the EtcdIsVoter condition
-  reset                                   everything back to healthy
-  down                                    end the cluster";
+  metrics on|off                          enable or disable the autoscaler's metrics
+  voter NODE member|learner|silent        set the EtcdIsVoter condition
+  reset                                   restore a healthy cluster
+  down                                    stop the cluster";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
         Some("up") => up(),
         None | Some("help" | "-h" | "--help") => {
             println!(
-                "up                                        bring a cluster up and stay until Ctrl-C or `down`\n{HELP}"
+                "up                                        start a cluster and run until Ctrl-C or `down`\n{HELP}"
             );
             Ok(())
         }
@@ -77,7 +77,7 @@ fn up() -> Result<()> {
     println!("enter       {enter} env KUBECONFIG={} bash", kubeconfig.display());
     println!("kubectl     {enter} {} --kubeconfig={} get nodes", cluster.kubectl().display(), kubeconfig.display());
     println!("{HELP}");
-    println!("Ctrl-C or `down` ends it.");
+    println!("Press Ctrl-C or send `down` to stop the cluster.");
     let down = Arc::new(Notify::new());
     let (serving, stop) = (cluster.clone(), down.clone());
     cluster.run_inside(async move {
@@ -90,7 +90,7 @@ fn up() -> Result<()> {
     Ok(())
 }
 
-/// One line in, the answer's lines out; the first word of the last one is `ok` or `error`.
+/// Reads one command line per connection and writes the response, which ends with `ok` or an `error`.
 async fn serve(listener: UnixListener, cluster: Arc<Cluster>, down: Arc<Notify>) {
     while let Ok((mut stream, _)) = listener.accept().await {
         let (cluster, down) = (cluster.clone(), down.clone());
@@ -129,7 +129,7 @@ async fn execute(cluster: &Cluster, args: &[&str]) -> Result<String> {
         }
         ["mend", server, node] => cluster.restore_tunnel(server_index(server)?, node)?,
         ["reboot", node] => cluster.reboot(node, 8).await?,
-        ["reboot", node, seconds] => cluster.reboot(node, seconds.parse().context("SECONDS is no number")?).await?,
+        ["reboot", node, seconds] => cluster.reboot(node, seconds.parse().context("SECONDS must be a number")?).await?,
         ["power-off", node] => cluster.power_off(node).await?,
         ["power-on", node] => cluster.power_on(node).await?,
         ["healthz", node, how] => cluster.set_kubelet_healthy(node, choice(how, &[("ok", true), ("bad", false)])?)?,
@@ -151,7 +151,7 @@ async fn execute(cluster: &Cluster, args: &[&str]) -> Result<String> {
             cluster.voters.set(node_index(node)?, choice(how, &states)?);
         }
         ["reset"] => cluster.reset().await?,
-        _ => bail!("no such verb, or words are missing\n{HELP}"),
+        _ => bail!("unknown subcommand or missing arguments\n{HELP}"),
     }
     Ok(String::new())
 }
@@ -169,7 +169,7 @@ async fn status(cluster: &Cluster) -> Result<String> {
     for i in 1..=NODES {
         let row: Vec<_> =
             (1..=NODES).map(|node| format!("{}={:?}", node_name(node), cluster.tunnel(i, node))).collect();
-        let runs = if cluster.is_apiserver_running(i) { "runs" } else { "stopped" };
+        let runs = if cluster.is_apiserver_running(i) { "running" } else { "stopped" };
         lines.push(format!("server {i}  {runs}  {}", row.join("  ")));
     }
     Ok(lines.join("\n"))
@@ -179,7 +179,7 @@ fn server_index(arg: &str) -> Result<usize> {
     arg.parse()
         .ok()
         .filter(|i| (1..=NODES).contains(i))
-        .ok_or_else(|| anyhow!("no API server {arg}; there are 1 to {NODES}"))
+        .ok_or_else(|| anyhow!("unknown API server {arg}; expected 1 to {NODES}"))
 }
 
 fn tunnel(arg: &str) -> Result<Tunnel> {
@@ -202,17 +202,20 @@ fn volume(arg: &str, node: usize) -> Result<Volume> {
 fn choice<T: Copy>(arg: &str, choices: &[(&str, T)]) -> Result<T> {
     let found = choices.iter().find(|(name, _)| *name == arg).map(|(_, value)| *value);
     found.ok_or_else(|| {
-        anyhow!("{arg} is none of {}", choices.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", "))
+        anyhow!(
+            "invalid value {arg}; expected one of {}",
+            choices.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+        )
     })
 }
 
-/// Sends a verb to the one cluster that is up.
+/// Sends a subcommand to the only running cluster.
 fn send(line: &str) -> Result<()> {
     let sockets = harness::run::live_sockets(&harness::target_folder());
     let socket = match sockets.as_slice() {
         [] => bail!("no cluster is up; start one with `up` in another terminal"),
         [socket] => socket,
-        _ => bail!("{} clusters are up; end all but one", sockets.len()),
+        _ => bail!("{} clusters are up; stop all but one", sockets.len()),
     };
     let mut stream = UnixStream::connect(socket).with_context(|| format!("cannot reach {}", socket.display()))?;
     writeln!(stream, "{line}")?;
@@ -225,5 +228,5 @@ fn send(line: &str) -> Result<()> {
         }
         println!("{line}");
     }
-    if responded { Ok(()) } else { bail!("the cluster gave no answer") }
+    if responded { Ok(()) } else { bail!("the cluster did not respond") }
 }

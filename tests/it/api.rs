@@ -1,4 +1,4 @@
-//! An API server for one run of the binary: fixed answers over a loopback socket, and a log of what was asked.
+//! A fake API server on loopback for running the binary. It returns fixed responses and logs all requests.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -15,18 +15,18 @@ use tokio::task::JoinSet;
 
 use crate::support::{Run, maint_with};
 
-/// The records.
+/// The API path of Maintenances.
 pub const MAINTENANCES: &str = "/apis/maint.dev/v1alpha1/maintenances";
 /// The leader's Lease.
 pub const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/maint/leases/maint";
-/// The reports.
+/// The API path of MaintenanceReports.
 pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 /// The DaemonSets.
 pub const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
 /// maint's ConfigMaps.
 pub const CONFIG_MAPS: &str = "/api/v1/namespaces/maint/configmaps";
 
-/// Answers by `METHOD path`, without the query.
+/// Responses keyed by `METHOD path`, ignoring the query string.
 #[derive(Clone, Default)]
 pub struct Api {
     responses: BTreeMap<String, (u16, Value)>,
@@ -34,7 +34,7 @@ pub struct Api {
 }
 
 impl Api {
-    /// A cluster with maint's CRDs, the nodes worker1 and worker2, and neither records nor halt nor leader.
+    /// A cluster with maint's CRDs and the nodes worker1 and worker2, but no runs, halt or leader.
     pub fn new() -> Self {
         let node = |name: &str, annotations: Value| {
             json!({
@@ -54,7 +54,7 @@ impl Api {
             .with_response(&format!("PATCH {CONFIG_MAPS}/maint-control"), 200, json!({}))
     }
 
-    /// Sets an answer.
+    /// Sets the response to a request.
     pub fn with_response(mut self, request_line: &str, code: u16, body: Value) -> Self {
         self.responses.insert(request_line.to_owned(), (code, body));
         self
@@ -73,7 +73,7 @@ impl Api {
         self.with_response(&format!("GET {path}"), 200, json!({"kind": kind, "metadata": {}, "items": items}))
     }
 
-    /// Puts a record there, in the list and by its name; words can be said in it.
+    /// Adds a Maintenance that can be listed, read and patched.
     pub fn with_run(self, record: &Value) -> Self {
         let name = record["metadata"]["name"].as_str().expect("a name");
         self.with_response(&format!("GET {MAINTENANCES}/{name}"), 200, record.clone())
@@ -81,7 +81,7 @@ impl Api {
             .list(MAINTENANCES, vec![record.clone()])
     }
 
-    /// Refuses something, as an API server does.
+    /// Makes a request fail with a Status.
     pub fn refuse(self, request_line: &str, code: u16, message: &str) -> Self {
         self.with_response(
             request_line,
@@ -111,7 +111,7 @@ impl Api {
         reply
     }
 
-    /// Serves connections for ever.
+    /// Serves connections forever.
     async fn serve(self, listener: TcpListener) {
         let mut connections = JoinSet::new();
         loop {
@@ -148,12 +148,12 @@ impl Api {
         })
     }
 
-    /// Does something with the path of a kubeconfig while it serves.
+    /// Calls a function with a kubeconfig path while the server runs.
     pub fn with<T: Send>(&self, what: impl FnOnce(&str) -> T + Send) -> T {
         self.with_at("127.0.0.1:0", what)
     }
 
-    /// The same at this address.
+    /// Like `with`, listening on this address.
     pub fn with_at<T: Send>(&self, address: &str, what: impl FnOnce(&str) -> T + Send) -> T {
         let folder = tempfile::tempdir().expect("a folder");
         let runtime =

@@ -1,4 +1,5 @@
-//! An API server that refuses, fails, or answers with something else: one error with what helps, and nothing is written.
+//! Tests subcommands against an API server that denies requests, fails or returns unexpected data. Each must print one
+//! error with a remedy and write nothing.
 
 use serde_json::{Value, json};
 
@@ -9,7 +10,7 @@ const NODES: &str = "/api/v1/nodes";
 const GARBAGE: &[&str] = &["lock", "release", "--garbage", "--yes"];
 const REBOOT: &[&str] = &["reboot", "worker1", "--yes"];
 
-/// An API in which every list of this verb goes wrong in one way.
+/// An API that returns this response for every read of the listed paths.
 fn failing_api(code: u16, body: &Value) -> Api {
     [NODES, DAEMON_SETS, MAINTENANCES, REPORTS, LEASE]
         .iter()
@@ -22,13 +23,13 @@ fn status(message: &str) -> Value {
 
 #[test]
 fn failed_reads_print_one_error_and_write_nothing() {
-    // How it answers; then the exit codes of report, history, lock show, lock release, doctor, status, reboot.
+    // The API's behavior, then the exit codes of report, history, lock show, lock release, doctor, status and reboot.
     let rows: [(&str, Api, [i32; 7]); 5] = [
-        ("refuses", failing_api(403, &status("no")), [1, 1, 4, 4, 4, 4, 1]),
-        ("does not know us", failing_api(401, &status("Unauthorized")), [1, 1, 4, 4, 4, 4, 1]),
+        ("forbidden", failing_api(403, &status("no")), [1, 1, 4, 4, 4, 4, 1]),
+        ("unauthorized", failing_api(401, &status("Unauthorized")), [1, 1, 4, 4, 4, 4, 1]),
         ("fails", failing_api(500, &status("etcdserver: leader changed")), [1, 1, 4, 4, 4, 4, 4]),
-        ("answers with nothing", failing_api(200, &Value::Null), [1, 1, 4, 4, 4, 4, 4]),
-        ("answers with something else", failing_api(200, &json!({"kind": "Pod", "items": []})), [1, 1, 4, 4, 4, 4, 4]),
+        ("null body", failing_api(200, &Value::Null), [1, 1, 4, 4, 4, 4, 4]),
+        ("wrong kind", failing_api(200, &json!({"kind": "Pod", "items": []})), [1, 1, 4, 4, 4, 4, 4]),
     ];
     for (row, api, expected) in rows {
         let subcommands: [&[&str]; 7] =
@@ -46,10 +47,10 @@ fn failed_reads_print_one_error_and_write_nothing() {
     }
 }
 
-/// Nothing on stdout, and two lines on stderr: what is wrong, what helps.
+/// Expects an empty stdout and two lines on stderr: the error and the remedy.
 fn assert_error(row: &str, run: &Run) {
     let lines: Vec<&str> = run.stderr.lines().collect();
-    let [error, remedy] = lines.as_slice() else { panic!("{row}: no two lines: {run}") };
+    let [error, remedy] = lines.as_slice() else { panic!("{row}: expected two lines: {run}") };
     assert!(run.stdout.is_empty(), "{row}: {run}");
     assert!(error.starts_with("error: ") && remedy.starts_with("  what helps: "), "{row}: {run}");
 }
@@ -144,7 +145,7 @@ fn status_shows_kured_windows_and_the_queue() {
         (&json!("auto"), &json!("worker1"), &json!(1))
     );
     let bare: Value = serde_json::from_str(&api.maint(&["status", "-o", "json"]).stdout).expect("one document");
-    assert!(bare["windows"].is_null(), "nobody gave a configuration: {bare}");
+    assert!(bare["windows"].is_null(), "no configuration was given: {bare}");
 }
 
 #[test]
@@ -157,7 +158,7 @@ fn a_truncated_response_is_an_error() {
     assert!(stderr.contains("then cut off") && stderr.contains("\n  what helps: "), "{stderr}");
 }
 
-/// Runs a verb against a server that promises more than it sends, on every path but `/version`.
+/// Runs a subcommand against a server that truncates every response except that of `/version`.
 #[expect(
     clippy::disallowed_methods,
     reason = "a server beside the program under test; it ends with the test's process"

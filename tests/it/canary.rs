@@ -1,4 +1,4 @@
-//! `maint canary` against DNS on loopback, and its settings.
+//! Tests `maint canary` against a DNS server on loopback, and its settings.
 
 mod server;
 
@@ -12,16 +12,16 @@ const SILENT: Reply = |_| Vec::new();
 const WRONG_ID: Reply = |answer| vec![flipped(answer, 0, 0x40)];
 const FEW: &str = "--queries 10";
 
-/// Name, UDP, TCP, flags, exit code, what is said.
+/// Name, UDP reply, TCP reply, flags, exit code, expected output.
 #[rustfmt::skip]
 const ROWS: &[(&str, Reply, Reply, &str, i32, &str)] = &[
-    ("whole", RIGHT, RIGHT, "", 0, "UDP 200/200 and TCP 200/200"),
-    ("as many lost as may be", one_lost_in::<100>, RIGHT, "", 0, "UDP 198/200 (2 timeout) and TCP 200/200"),
-    ("one more", one_lost_in::<66>, RIGHT, "", 3, "UDP 197/200 (3 timeout) and TCP 200/200"),
+    ("healthy", RIGHT, RIGHT, "", 0, "UDP 200/200 and TCP 200/200"),
+    ("losses at the limit", one_lost_in::<100>, RIGHT, "", 0, "UDP 198/200 (2 timeout) and TCP 200/200"),
+    ("losses above the limit", one_lost_in::<66>, RIGHT, "", 3, "UDP 197/200 (3 timeout) and TCP 200/200"),
     ("only TCP is silent", RIGHT, SILENT, FEW, 3, "UDP 10/10 and TCP 0/10 (10 timeout)"),
     ("silence never passes", SILENT, SILENT, "--queries 2", 3, "UDP 0/2 (2 timeout) and TCP 0/2 (2 timeout)"),
     ("truncated", |answer| vec![flipped(answer[..20].to_vec(), 2, 2)], RIGHT, FEW, 3, "UDP 0/10 (10 truncated) and TCP 10/10"),
-    ("cut without saying so", |answer| vec![answer[..answer.len() - 2].to_vec()], |_| vec![vec![0]], FEW, 3, "UDP 0/10 (10 malformed) and TCP 0/10 (10 malformed)"),
+    ("truncated without the TC flag", |answer| vec![answer[..answer.len() - 2].to_vec()], |_| vec![vec![0]], FEW, 3, "UDP 0/10 (10 malformed) and TCP 0/10 (10 malformed)"),
     ("wrong id", WRONG_ID, WRONG_ID, FEW, 3, "UDP 0/10 (10 wrong-id) and TCP 0/10 (10 wrong-id)"),
     ("a stray answer first", |answer| [WRONG_ID(answer.clone()), RIGHT(answer)].concat(), RIGHT, FEW, 0, "UDP 10/10 and TCP 10/10"),
     ("SERVFAIL", SERVFAIL, SERVFAIL, FEW, 3, "UDP 0/10 (10 SERVFAIL) and TCP 0/10 (10 SERVFAIL)"),
@@ -29,7 +29,7 @@ const ROWS: &[(&str, Reply, Reply, &str, i32, &str)] = &[
     ("another domain", RIGHT, RIGHT, "--queries 5 --name a.example", 3, "UDP 0/5 (5 NXDOMAIN) and TCP 0/5 (5 NXDOMAIN)"),
 ];
 
-/// By the query's id, which counts from 1.
+/// Drops every Nth response by query ID, which counts from 1.
 fn one_lost_in<const N: u8>(answer: Vec<u8>) -> Vec<Vec<u8>> {
     if answer[1].is_multiple_of(N) { Vec::new() } else { vec![answer] }
 }

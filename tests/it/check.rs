@@ -1,4 +1,4 @@
-//! `maint check` on dumps: the shipped one, bent ones, and everything that is no dump.
+//! Tests `maint check` on the shipped dump, on mutated dumps and on invalid input.
 
 use std::fs;
 
@@ -33,8 +33,8 @@ fn ascii_and_color_output() {
         ("no locale", &[], &[], "\n  OK    exclusive "),
         ("the C locale", &[], &[("LC_ALL", "C"), ("LANG", "C.UTF-8")], "\n  OK    exclusive "),
         ("UTF-8", &[], &[("LC_CTYPE", "en_US.utf8")], "\n  √ exclusive "),
-        ("colours if asked", &["--color", "always"], &[("LANG", "C.UTF-8")], "\n  \u{1b}[32m√\u{1b}[0m exclusive "),
-        ("no colours in a pipe", &["--color", "auto"], &[("LANG", "C.UTF-8")], "\n  √ exclusive "),
+        ("color on request", &["--color", "always"], &[("LANG", "C.UTF-8")], "\n  \u{1b}[32m√\u{1b}[0m exclusive "),
+        ("no color in a pipe", &["--color", "auto"], &[("LANG", "C.UTF-8")], "\n  √ exclusive "),
     ];
     for (name, flags, environment, expected) in rows {
         let arguments = [&["check", "worker2", "--from", DUMP], *flags].concat();
@@ -79,7 +79,7 @@ fn json_lists_all_findings_of_all_nodes() {
     assert!(counts.iter().all(|count| *count == counts[0] && *count > 5), "{counts:?}");
 }
 
-/// What a row changes in a copy of the dump: file, text to replace, by what. An empty text replaces the whole file.
+/// An edit to a copy of the dump: file, old text, new text. An empty old text replaces the entire file.
 type Edit = (&'static str, &'static str, &'static str);
 
 #[test]
@@ -116,7 +116,7 @@ fn an_incomplete_dump_is_never_clear() {
 
 #[test]
 fn every_file_of_the_dump_is_needed() {
-    // What no gate of moment `start` reads for a healthy cluster, or what an absent kind answers for.
+    // Files that no gate needs at moment `start` on a healthy cluster.
     let not_needed = ["deployments.yaml"];
     for entry in fs::read_dir(crate::support::root().join(DUMP)).expect("the dump") {
         let name = entry.expect("an entry").file_name().into_string().expect("UTF-8");
@@ -127,7 +127,7 @@ fn every_file_of_the_dump_is_needed() {
         fs::remove_file(path.join(&name)).expect("removed");
         let run = maint(&["check", "worker2", "--from", &path.display().to_string(), "--now", "2026-11-30T01:00:00Z"]);
         if let Some(kind) = name.strip_suffix("webhookconfigurations.yaml") {
-            // They serve a warning only, and so their lack is one.
+            // These files only feed a warning, so a missing one is a warning too.
             let told = format!("ObservationFailed: {kind}-webhooks could not be read");
             assert!(run.code == 0 && run.stdout.contains(&told), "without {name}: {run}");
             continue;
@@ -168,7 +168,7 @@ fn invalid_dumps_fail_with_help() {
         let (_folder, path) = folder(files);
         let run = maint(&["check", "--from", &path]).without(&path);
         assert_eq!(run.code, 1, "{name}: {run}");
-        assert_eq!(run.stdout, "", "{name}: nothing is judged: {run}");
+        assert_eq!(run.stdout, "", "{name}: nothing is evaluated: {run}");
         assert!(run.stderr.starts_with(expected), "{name}: {run}");
         assert!(run.stderr.contains("\n  help: "), "{name}: {run}");
     }
@@ -215,7 +215,7 @@ fn usage_errors() {
             &["check", "--now", "2026-11-30T01:00:00Z"],
             "error: the following required arguments were not provided:\n  --from <PATH>",
         ),
-        ("an unknown verb", &["chek"], "error: unrecognized subcommand 'chek'"),
+        ("an unknown subcommand", &["chek"], "error: unrecognized subcommand 'chek'"),
         ("an unknown format", &["check", "-o", "yaml"], "error: invalid value 'yaml' for '--output <OUTPUT>'"),
     ];
     for (name, arguments, expected) in rows {
@@ -226,7 +226,7 @@ fn usage_errors() {
     }
     let nothing: [&str; 0] = [];
     let run = maint(&nothing);
-    assert_eq!((run.code, run.stdout.as_str()), (2, ""), "no verb: {run}");
+    assert_eq!((run.code, run.stdout.as_str()), (2, ""), "no subcommand: {run}");
     let run = maint(&["--help"]);
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
 }

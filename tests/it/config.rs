@@ -1,4 +1,4 @@
-//! `maint config` and `--config`.
+//! Tests `maint config` and `--config`.
 
 use crate::support::{DUMP, assert_run, folder, maint, maint_with};
 
@@ -12,7 +12,7 @@ fn the_shipped_file_is_valid() {
 fn shows_the_effective_configuration_as_toml() {
     let defaults = maint(&["config", "show"]);
     assert_run!("config_show", defaults);
-    // What is shown can be read again and means the same.
+    // The output round-trips.
     let (_folder, path) = folder(&[("shown.toml", &defaults.stdout)]);
     let again = maint(&["config", "show", "--config", &format!("{path}/shown.toml")]);
     assert_eq!(again.stdout, defaults.stdout);
@@ -45,7 +45,7 @@ strategy = \"drain\"
         maint_with(&["config", "show"], &[("MAINT_CONFIG", &file)]),
     ] {
         assert_eq!(run.code, 1, "{run}");
-        assert_eq!(run.stdout, "", "nothing is judged with a bad file: {run}");
+        assert_eq!(run.stdout, "", "nothing is evaluated with an invalid file: {run}");
     }
     let colored = maint(&["config", "check", &file, "--color", "always"]);
     assert!(colored.stderr.contains('\u{1b}'), "{colored}");

@@ -1,4 +1,4 @@
-//! Custom gates through the program: from the file to the answer, on a dump and on a cluster.
+//! End-to-end tests of custom gates, from the configuration file to the result, on a dump and on a cluster.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::support::{DUMP, Run, assert_run, copied_dump, folder, maint, root};
 use crate::tidy::read_text;
 
-/// The examples of the manual, as one file.
+/// The examples from the documentation, as one configuration file.
 fn examples() -> String {
     let page = read_text(&root().join("runbooks/operations/custom-gates.md"));
     page.split("```toml\n").skip(1).filter_map(|block| block.split("```").next()).collect()
@@ -69,7 +69,7 @@ fn a_file_is_checked_and_explained() {
     assert_run!("custom_errors", with(&invalid, &["config", "check"]));
 }
 
-/// Answers by the path: as a Prometheus, as a good server and as bad ones.
+/// Responds by path as a Prometheus, a healthy server or a faulty one.
 fn serve(listener: TcpListener) {
     let mut silent = Vec::new();
     for mut stream in listener.incoming().flatten() {
@@ -87,12 +87,12 @@ fn serve(listener: TcpListener) {
             }
             _ => (302, String::new()),
         };
-        // The client hangs up on what is too long.
+        // The client disconnects from an oversized response.
         let _ = write!(stream, "HTTP/1.0 {status} X\r\nlocation: /n1\r\n\r\n{body}");
     }
 }
 
-/// All three kinds, against the cluster of the demo and a server of our own.
+/// Evaluates all three kinds of custom gates against the demo cluster and a local server.
 #[expect(
     clippy::disallowed_methods,
     reason = "a server beside the program under test; it ends with the test's process"
@@ -104,7 +104,7 @@ pub fn assert_evaluated_live(kubeconfig: &str, config: &str) {
     let nodes = "api_version = 'v1', kind = 'Node', resource = 'nodes', name = '$node'";
     let things = "api_version = 'a.example/v1', kind = 'Thing', resource = 'things', allow_empty = true";
     let (no, failed, empty) = ("CustomGateFalse", "ObservationFailed", "CustomGateSelectorEmpty");
-    // A gate, and what it says of n1 and of n2.
+    // A gate and its expected reasons for n1 and n2.
     let rows = [
         (format!("cel = {{ {nodes}, expression = 'object.metadata.name == \"n1\"' }}"), ["Passed", no]),
         (format!("cel = {{ {things}, expression = 'true' }}"), [empty, empty]),

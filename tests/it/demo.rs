@@ -1,11 +1,11 @@
-//! `maint demo`: the night that is told, and the cluster that is open to people.
+//! Tests `maint demo`: its narrated output and the cluster that it serves.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use crate::support::{Run, folder, maint, maint_with, root};
 
-/// As fast as the machine can.
+/// Runs the demo at maximum speed.
 const FAST: &[&str] = &["demo", "--speed", "100000"];
 
 #[test]
@@ -32,7 +32,7 @@ fn prints_the_full_timeline() {
     ] {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place: {run}")).1;
     }
-    assert!(!run.stdout.contains('\u{1b}'), "no colour off a terminal");
+    assert!(!run.stdout.contains('\u{1b}'), "no color without a terminal");
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn json_contains_the_result() {
     assert_eq!(document["endedAsItShould"], true);
     assert_eq!(document["report"]["status"]["verdict"], "observed");
     let timeline = run.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(timeline.contains("would have begun"), "the night is talk then: {run}");
+    assert!(timeline.contains("would have begun"), "the timeline goes to stderr: {run}");
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn an_unknown_scenario_lists_the_known_ones() {
     }
 }
 
-/// A watch prints its first sweep, then nothing while nothing changes, and ends as its last sweep says.
+/// A watch prints its first sweep, stays silent while nothing changes, and exits with the last sweep's code.
 fn watches_until_ctrl_c(kubeconfig: &str) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
     command.args(["matrix", "--watch", "--every", "1s", "-o", "json", "--kubeconfig", kubeconfig]);
@@ -74,7 +74,7 @@ fn watches_until_ctrl_c(kubeconfig: &str) {
     assert_eq!(lines.count(), 0, "nothing changed");
 }
 
-/// Where the kubeconfig's server is gone, a post-check asks another one that it knows.
+/// If the kubeconfig's server is down, a post-check uses another configured one.
 fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run) {
     let matrix: serde_json::Value = serde_json::from_str(&matrix.stdout).expect("one document");
     let address = matrix["apiServers"][1]["address"].as_str().expect("an address");
@@ -95,12 +95,12 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
     assert!(run.stdout.contains(&format!("live API server {address}, since the server of ")), "{run}");
 }
 
-/// The demo while it serves; it ends with this value, whatever a test does.
+/// A child process that is killed on drop.
 struct Served(Child);
 
 impl Drop for Served {
     fn drop(&mut self) {
-        // It may have ended already.
+        // It may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -120,7 +120,7 @@ fn subcommands_work_on_the_served_cluster() {
         rest.split(' ').next().unwrap_or_default().to_owned()
     };
     let (kubeconfig, config) = (of("KUBECONFIG="), of("MAINT_CONFIG="));
-    lines.find(|line| line.contains("Ctrl-C ends it")).expect("it stays when the story is over");
+    lines.find(|line| line.contains("Ctrl-C ends it")).expect("it keeps serving after the scenario");
     let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str())];
     let run_maint =
         |args: &[&str]| -> Run { maint_with(&[args, &["--kubeconfig", &kubeconfig]].concat(), &environment) };
@@ -151,6 +151,6 @@ fn subcommands_work_on_the_served_cluster() {
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");
-    assert!(served.0.wait().expect("it ends").success(), "the story ended as it should");
-    assert!(!std::path::Path::new(&kubeconfig).exists(), "its files go with it");
+    assert!(served.0.wait().expect("it ends").success(), "the scenario ended as expected");
+    assert!(!std::path::Path::new(&kubeconfig).exists(), "its files are removed");
 }

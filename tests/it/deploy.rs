@@ -1,4 +1,4 @@
-//! The manifests of `deploy/`: what is generated is what the program says, and all of it is YAML.
+//! Checks that the manifests in `deploy/` are valid YAML and that the generated ones are up to date.
 
 use std::path::PathBuf;
 
@@ -39,7 +39,7 @@ fn crds_match_the_program() {
     assert_or_bless(&root().join("deploy/base/crds.yaml"), &text);
 }
 
-/// kustomize takes no file from outside of its folder.
+/// kustomize cannot load files outside its directory, so it needs a copy.
 #[test]
 fn the_configuration_is_the_shipped_one() {
     assert_or_bless(&root().join("deploy/base/maint.toml"), &read_text(&root().join("config/maint.toml")));

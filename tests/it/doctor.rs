@@ -1,4 +1,4 @@
-//! `maint doctor` and `maint lock` on saved installations of kured.
+//! Tests `maint doctor` and `maint lock` on saved kured installations.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::{DUMP, assert_run, maint, root};
 
-/// The folder of the installations, one file each.
+/// The directory of the installations, one file each.
 const INSTALLATIONS: &str = "tests/fixtures/kured";
 
 fn installations() -> Vec<String> {
@@ -48,7 +48,7 @@ fn the_exit_code_reflects_the_worst_finding() {
         ("filter-hides", 3),
         ("lock-garbage", 3),
     ];
-    assert_eq!(rows.len(), installations().len(), "a row each");
+    assert_eq!(rows.len(), installations().len(), "one row per installation");
     for (name, code) in rows {
         let run = maint(&["doctor", "--from", &format!("{INSTALLATIONS}/{name}.yaml")]);
         assert_eq!(run.code, code, "{name}: {run}");

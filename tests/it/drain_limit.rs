@@ -1,4 +1,4 @@
-//! How fast a drain can be at best, as the bench of the drain computes it (`tests/cluster/drain/limit.rs`).
+//! Tests the drain benchmark's computation of the best possible time (`tests/cluster/drain/limit.rs`).
 
 #[path = "../cluster/drain/limit.rs"]
 mod limit;
@@ -24,7 +24,7 @@ fn allowed(group: &str, at: f64, disruptions: i64) -> Allowed {
     Allowed { group: group.to_owned(), at, disruptions }
 }
 
-/// Three pods under a budget of one: each needs 2 s to end, its replacement 3 s, the controller half a second.
+/// Three pods under a budget of one. Termination takes 2 s, a replacement 3 s, and the controller lags by 0.5 s.
 fn one_by_one(group: &str) -> Timeline {
     let mut timeline = Timeline { pods: Vec::new(), allowed: vec![allowed(group, 0.0, 1)] };
     for wave in 0..3 {
@@ -48,13 +48,13 @@ fn the_slowest_group_sets_the_limit() {
         allowed: one_by_one("kept").allowed,
     };
     let rows: &[(&str, Timeline, &[(&str, Option<usize>)], Result<(f64, f64), MissingEvent>)] = &[
-        ("without a budget the slowest pod's own time", free.clone(), &[("free", None)], Ok((2.5, 2.5))),
-        ("a budget for all at once is none", free.clone(), &[("free", Some(2))], Ok((2.5, 2.5))),
+        ("without a budget, the slowest termination time", free.clone(), &[("free", None)], Ok((2.5, 2.5))),
+        ("a budget that allows all pods has no effect", free.clone(), &[("free", Some(2))], Ok((2.5, 2.5))),
         ("three waves of 2 + 3 + 0.5 s", one_by_one("kept"), &[("kept", Some(1))], Ok((16.5, 9.0))),
         ("two waves where two may go at once", one_by_one("kept"), &[("kept", Some(2))], Ok((11.0, 5.5))),
-        ("a budget of nothing counts as one", one_by_one("kept"), &[("kept", Some(0))], Ok((16.5, 9.0))),
+        ("a budget of zero counts as one", one_by_one("kept"), &[("kept", Some(0))], Ok((16.5, 9.0))),
         ("the slower group decides", both, &[("kept", Some(1)), ("free", None)], Ok((40.0, 40.0))),
-        ("a group that nobody left", free, &[("other", None)], Err(MissingEvent::Ending("other".to_owned()))),
+        ("a group without terminated pods", free, &[("other", None)], Err(MissingEvent::Ending("other".to_owned()))),
         (
             "replacements that never became Ready",
             without(one_by_one("kept"), |pod| pod.ready = None),
@@ -84,10 +84,10 @@ fn the_slowest_group_sets_the_limit() {
 #[test]
 fn pairs_replacements_with_pods_by_time() {
     let mut timeline = one_by_one("kept");
-    // The order in which they are listed says nothing.
+    // The list order does not matter.
     timeline.pods.reverse();
     assert_eq!(replacement_time(&timeline, "kept"), Some(3.0));
-    // The controller's lag of the first wave is not hidden by what the budget allowed before.
+    // Earlier allowed disruptions do not hide the first wave's controller lag.
     assert_eq!(lag(&timeline, "kept"), Some(0.5));
     assert_eq!(termination_times(&timeline, "kept"), [2.0, 2.0, 2.0]);
 }

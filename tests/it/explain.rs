@@ -1,4 +1,4 @@
-//! `maint explain`.
+//! Tests `maint explain`.
 
 use maint_core::api::Reason;
 use maint_core::gates::GATES;

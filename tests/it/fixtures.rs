@@ -1,4 +1,4 @@
-//! All gates together on the pictures of `tests/fixtures/pictures`: what went wrong for others, and what is healthy.
+//! Evaluates all gates together on cluster fixtures, which describe known incidents and healthy clusters.
 
 mod cluster;
 mod fixture;
@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use self::fixture::{Fixture, RawFixture, format_finding};
 use crate::support::root;
 
-const FOLDER: &str = "tests/fixtures/pictures";
+const FOLDER: &str = "tests/fixtures/clusters";
 
 static CASES: LazyLock<Vec<Fixture>> = LazyLock::new(|| load_fixtures("cases"));
 static HEALTHY: LazyLock<Vec<Fixture>> = LazyLock::new(|| load_fixtures("healthy"));
@@ -40,19 +40,19 @@ fn load_fixtures(folder: &str) -> Vec<Fixture> {
 }
 
 fn assert_no_failures(failures: &[String]) {
-    assert!(failures.is_empty(), "{} are wrong:\n{}", failures.len(), failures.join("\n"));
+    assert!(failures.is_empty(), "{} failed:\n{}", failures.len(), failures.join("\n"));
 }
 
 #[test]
 fn every_case_has_its_expected_findings() {
     let mut failures = Vec::new();
     for fixture in CASES.iter() {
-        assert!(!fixture.expect.is_empty(), "{} has no conclusion", fixture.name);
+        assert!(!fixture.expect.is_empty(), "{} has no expectations", fixture.name);
         let findings = fixture.evaluation(fixture.target(), fixture.moment).findings();
         failures.extend(fixture.differences(&findings).iter().map(|what| format!("{}: {what}", fixture.name)));
     }
     assert_no_failures(&failures);
-    println!("figure gates.cases {} pictures", CASES.len() + HEALTHY.len());
+    println!("figure gates.cases {} fixtures", CASES.len() + HEALTHY.len());
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn healthy_fixtures_pass() {
             let findings = fixture.evaluation(target, fixture.moment).findings();
             passed.extend(findings.iter().filter(|one| one.status == Status::Pass).map(|one| one.gate));
             let mut found = fixture.differences(&findings);
-            // What a run may begin in, it must be able to end in.
+            // A cluster in which a run can start must also let it finish.
             if at_rest && found.is_empty() {
                 let after = fixture.evaluation(target, Moment::Settle).findings();
                 found.extend(
@@ -78,12 +78,12 @@ fn healthy_fixtures_pass() {
         }
     }
     let idle = GATES.iter().filter(|gate| !passed.contains(&gate.id));
-    failures.extend(idle.map(|gate| format!("no healthy picture has anything for {} to judge", gate.id)));
+    failures.extend(idle.map(|gate| format!("no healthy fixture exercises {}", gate.id)));
     assert_no_failures(&failures);
     let quiet = HEALTHY.iter().filter(|fixture| fixture.expect.values().all(|text| !text.starts_with("warn"))).count();
-    assert!(quiet >= 60, "only {quiet} healthy pictures are without a warning");
-    println!("figure gates.healthy {} pictures", HEALTHY.len());
-    println!("figure gates.healthy.without_warning {quiet} pictures");
+    assert!(quiet >= 60, "only {quiet} healthy fixtures have no warning");
+    println!("figure gates.healthy {} fixtures", HEALTHY.len());
+    println!("figure gates.healthy.without_warning {quiet} fixtures");
 }
 
 #[test]

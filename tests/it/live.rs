@@ -1,10 +1,10 @@
-//! The verbs that read a cluster where there is none to ask: one error that says what is wrong and what helps.
+//! Tests that subcommands which need a cluster fail with one error and a remedy when none is reachable.
 
 use std::net::TcpListener;
 
 use crate::support::{Run, folder, maint_with};
 
-/// A kubeconfig with context `good` for this server, and one whose cluster is not there.
+/// A kubeconfig with context `good` for this server, and a context whose cluster is undefined.
 fn kubeconfig(server: &str) -> String {
     format!(
         "apiVersion: v1\nkind: Config\ncurrent-context: good\n\
@@ -14,7 +14,7 @@ fn kubeconfig(server: &str) -> String {
     )
 }
 
-/// Verbs that read a cluster, each by a way of its own.
+/// Subcommands that read a cluster, each through a different code path.
 const SUBCOMMANDS: &[&[&str]] = &[
     &["check", "worker2"],
     &["matrix"],
@@ -26,7 +26,7 @@ const SUBCOMMANDS: &[&[&str]] = &[
     &["reboot", "worker2", "--yes"],
 ];
 
-/// Runs the verbs against a kubeconfig with this text, with nothing else in the environment.
+/// Runs the subcommands with this kubeconfig text in an otherwise empty environment.
 fn run_all(text: &str, flags: &[&str]) -> Vec<Run> {
     let (_folder, path) = folder(&[("config", text)]);
     let file = format!("{path}/config");
@@ -39,11 +39,11 @@ fn run_all(text: &str, flags: &[&str]) -> Vec<Run> {
         .collect()
 }
 
-/// Exit 1, nothing on stdout, and on stderr one error of two lines: what is wrong, what helps.
+/// Expects exit code 1, an empty stdout, and two lines on stderr: the error and the remedy.
 fn assert_error(row: &str, run: &Run, parts: &[&str]) {
     assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{row}: {run}");
     let lines: Vec<&str> = run.stderr.lines().collect();
-    let [error, remedy] = lines.as_slice() else { panic!("{row}: no two lines: {run}") };
+    let [error, remedy] = lines.as_slice() else { panic!("{row}: expected two lines: {run}") };
     assert!(error.starts_with("error: ") && remedy.starts_with("  what helps: "), "{row}: {run}");
     for part in parts {
         assert!(run.stderr.contains(part), "{row}: no `{part}`: {run}");
@@ -65,18 +65,18 @@ fn no_kubeconfig_at_all() {
 
 #[test]
 fn unusable_kubeconfigs() {
-    // Bound and gone again: nobody listens there now.
+    // The listener is dropped, so the port is closed.
     let closed = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
     let good = kubeconfig(&format!("https://{closed}"));
     let rows: &[(&str, &str, &[&str], &[&str])] = &[
         ("an unknown context", &good, &["--context", "prod"], &["no context `prod`; it has: good, dangling"]),
         ("a context without its cluster", &good, &["--context", "dangling"], &["gone"]),
         ("a closed port", &good, &[], &[&closed.to_string(), "does not answer", "refused"]),
-        ("rubbish", "{ clusters: [", &[], &["the kubeconfig cannot be used", "config"]),
+        ("invalid YAML", "{ clusters: [", &[], &["the kubeconfig cannot be used", "config"]),
         ("an empty file", "", &[], &["names no current context; it has: none"]),
         ("no URL", &kubeconfig("not a url"), &[], &["the kubeconfig cannot be used"]),
         (
-            "a name that is none",
+            "an unresolvable name",
             &kubeconfig("https://nowhere.invalid:6443"),
             &[],
             &["nowhere.invalid", "does not answer"],
@@ -91,7 +91,7 @@ fn unusable_kubeconfigs() {
 
 #[test]
 fn a_port_that_never_responds() {
-    // The kernel takes the connection; nobody ever reads from it.
+    // The kernel accepts the connection, but nothing reads from it.
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
     let (_folder, path) = folder(&[("config", &kubeconfig(&format!("https://{address}")))]);
@@ -100,7 +100,7 @@ fn a_port_that_never_responds() {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a server beside the program under test; it ends with its one answer")]
+#[expect(clippy::disallowed_methods, reason = "a server beside the program under test; it exits after one response")]
 fn a_server_without_tls() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
@@ -124,7 +124,7 @@ fn the_service_survives_an_unwritable_log() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("its address");
     let (sender, calls) = std::sync::mpsc::channel();
-    // Every question is cut off, which the service logs, and asks again.
+    // Every connection is dropped, so the service logs an error and retries.
     std::thread::spawn(move || listener.incoming().try_for_each(|stream| sender.send(stream.map(drop).is_ok())));
     let (_folder, path) = folder(&[("config", &kubeconfig(&format!("http://{address}")))]);
     let full = std::fs::File::options().write(true).open("/dev/full").expect("a file that is always full");
@@ -138,7 +138,7 @@ fn the_service_survives_an_unwritable_log() {
     let limit = std::time::Duration::from_secs(30);
     let received = (0..6).take_while(|_| calls.recv_timeout(limit).is_ok()).count();
     let ended = service.try_wait().expect("its state");
-    service.kill().expect("it is there to be ended");
+    service.kill().expect("it is still running");
     service.wait().expect("it ended");
-    assert_eq!((received, ended), (6, None), "questions heard, and how the service ended");
+    assert_eq!((received, ended), (6, None), "connections received, and the service's exit status");
 }

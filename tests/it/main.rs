@@ -1,4 +1,4 @@
-//! The tests of the built binary and of the tree, in one binary. One module per topic.
+//! Integration tests of the built binary and the source tree, in one test binary with one module per topic.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,4 @@
-//! `maint plan` on dumps: each outcome, as text and as JSON.
+//! Tests each outcome of `maint plan` on dumps, as text and as JSON.
 
 use std::fs;
 
@@ -6,17 +6,17 @@ use serde_json::Value;
 
 use crate::support::{DUMP, assert_run, copied_dump, folder, maint};
 
-/// Mode auto, and a window that is open on Mondays from 00:30 to 02:30 UTC; the dump is of a Monday, 01:00 UTC.
+/// Mode auto with a window on Mondays from 00:30 to 02:30 UTC. The dump was taken on a Monday at 01:00 UTC.
 const NIGHT: &str = "mode = \"auto\"\nwindows = [{ name = \"night\", days = [\"mon\"], start = \"00:30\", \
                      duration = \"2h\", zone = \"UTC\" }]\n";
 
-/// A copy of the dump with some text replaced in one of its files, and the configuration of a night.
+/// A copy of the dump with text replaced in one file.
 fn edited_dump(file: &str, text: &str, by: &str) -> (tempfile::TempDir, String) {
     let (folder, path) = copied_dump();
     let file = path.join(file);
     let old = fs::read_to_string(&file).expect("read");
     let new = if text.is_empty() { format!("{old}{by}") } else { old.replacen(text, by, 1) };
-    assert_ne!(old, new, "the dump is bent");
+    assert_ne!(old, new, "the edit changed nothing");
     fs::write(file, new).expect("written");
     (folder, path.display().to_string())
 }
@@ -56,7 +56,7 @@ fn a_service_restart_at_another_time() {
 
 #[test]
 fn a_drain_that_never_ends() {
-    // Both replicas are wanted, and two is all that there are.
+    // The budget requires both of the two replicas.
     let (_folder, path) = edited_dump(
         "poddisruptionbudgets.yaml",
         "desiredHealthy: 1\n    disruptionsAllowed: 1",

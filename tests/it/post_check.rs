@@ -1,4 +1,4 @@
-//! `maint post-check` on dumps, and where no API server answers.
+//! Tests `maint post-check` on dumps and with unreachable API servers.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
@@ -33,7 +33,7 @@ fn the_json_is_one_document() {
     assert_eq!(not_asked, ["api-servers", "matrix"]);
 }
 
-/// Changes a file of a copied dump.
+/// A copy of the dump with one file changed.
 fn edited_dump(file: &str, change: impl FnOnce(String) -> String) -> (tempfile::TempDir, String) {
     let (folder, path) = copied_dump();
     let file = path.join(file);
@@ -135,7 +135,7 @@ fn post_check(kubeconfig: &str, settings: &str, flags: &[&str]) -> Run {
 
 #[test]
 fn tries_every_known_api_server_and_reports_each_error() {
-    // Bound and gone again: nobody listens there now.
+    // The listeners are dropped, so the ports are closed.
     let closed = || TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
     let (first, second) = (closed(), closed());
     let settings = format!("control_plane.api_servers = {{ worker2 = \"{second}\" }}\n");
@@ -143,12 +143,12 @@ fn tries_every_known_api_server_and_reports_each_error() {
     let run = post_check(&server, &settings, &["--timeout", "0s"]);
     assert_eq!((run.code, run.stdout.as_str()), (7, ""), "{run}");
     let lines: Vec<&str> = run.stderr.lines().collect();
-    let [error, remedy] = lines.as_slice() else { panic!("no two lines: {run}") };
+    let [error, remedy] = lines.as_slice() else { panic!("expected two lines: {run}") };
     assert!(error.starts_with("error: no API server answers (") && remedy.starts_with("  what helps: "), "{run}");
     for address in [&first, &second] {
         assert!(error.contains(address.as_str()), "{address}: {run}");
     }
-    // It goes on trying as long as it was told to, and says so.
+    // It retries until the timeout and reports the wait.
     let run = post_check(&server, &settings, &["--timeout", "1s"]);
     assert_eq!(run.code, 7, "{run}");
     assert!(run.stderr.starts_with("00:00:00 waits for an API server that answers: "), "{run}");
@@ -166,7 +166,7 @@ fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("the binary runs");
-    let mut stderr = BufReader::new(waiting.stderr.take().expect("its talk")).lines().map(|line| line.expect("text"));
+    let mut stderr = BufReader::new(waiting.stderr.take().expect("its stderr")).lines().map(|line| line.expect("text"));
     let first = stderr.next().expect("a line");
     assert!(first.starts_with("00:00:00 waits for an API server that answers: "), "{first}");
     let api = Api::new();
@@ -177,7 +177,7 @@ fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
         (second, waiting.wait_with_output().expect("it ends"))
     });
     let (second, output) = output;
-    assert!(second.contains(" waits for ") && second.contains("unknown: "), "an answer came: {second}");
+    assert!(second.contains(" waits for ") && second.contains("unknown: "), "a response arrived: {second}");
     let stdout = String::from_utf8(output.stdout).expect("UTF-8");
     assert_eq!(output.status.code(), Some(130), "{stdout}");
     assert!(stdout.starts_with("UNKNOWN ") || stdout.starts_with("BLOCKED "), "{stdout}");
@@ -186,7 +186,7 @@ fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
 
 #[test]
 fn permanent_errors_fail_immediately() {
-    let rows = [("no URL", kubeconfig("not a url")), ("rubbish", "{ clusters: [".to_owned())];
+    let rows = [("no URL", kubeconfig("not a url")), ("invalid YAML", "{ clusters: [".to_owned())];
     for (row, text) in rows {
         let run = post_check(&text, "", &["--timeout", "10m"]);
         assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{row}: {run}");

@@ -1,4 +1,4 @@
-//! What release 0.1.0 stored still opens without loss, and what it printed is still printed.
+//! Checks compatibility with release 0.1.0: its stored data loads without loss, and its JSON fields are still printed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -131,7 +131,7 @@ fn stored_records_are_printed_with_all_released_fields() {
     }
 }
 
-/// The same for every subcommand that reads a cluster, on the served demo.
+/// Checks the released fields of every subcommand that reads a cluster, against the served demo.
 pub fn assert_live_fields_are_printed(maint: impl Fn(&[&str]) -> Run) {
     assert_fields_are_printed(&root().join(RELEASE).join(SERVED).join("output.jsonl"), maint);
 }

@@ -1,6 +1,6 @@
-//! `maint check` on a large cluster: the real binary with its default gates, over HTTPS on loopback.
+//! Runs `maint check` with its default gates on a large fake cluster, over HTTPS on loopback.
 //!
-//! 100 nodes, or as many as `MAINT_SCALE_NODES` says. The figures want a machine that does nothing else:
+//! The cluster has `MAINT_SCALE_NODES` nodes (default 100). Measure on an idle machine with
 //! `MAINT_SCALE_NODES=5000 cargo test --release --test it scale -- --nocapture --test-threads 1`.
 
 #![expect(clippy::disallowed_methods, reason = "real time is what is measured")]
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use objects::{Cluster, VOLUMES_PER_NODE, worker};
 use server::Servers;
 
-/// How often the high-water mark of the process' memory is read, and how often at most.
+/// The interval and maximum number of reads of the process's peak memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const MAX_POLLS: u32 = 60_000;
 
@@ -23,13 +23,13 @@ fn nodes() -> usize {
     std::env::var("MAINT_SCALE_NODES").map_or(100, |text| text.parse().expect("a number of nodes"))
 }
 
-/// The most memory that a process has had so far, in kB.
+/// A process's peak memory so far, in kB.
 fn high_water_mark(process: u32) -> Option<usize> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()
 }
 
-/// Runs `maint check` and prints its figures once `is_right` has seen exit code and text.
+/// Runs `maint check`, passes its exit code and output to `verify`, and prints its figures.
 #[expect(clippy::print_stdout, reason = "figures")]
 async fn measure(name: &str, storage: bool, node: Option<String>, verify: impl Fn(i32, &str)) {
     let folder = tempfile::tempdir().expect("a folder");
@@ -91,10 +91,10 @@ async fn one_node_without_volumes() {
 async fn every_node() {
     measure(".all", true, None, |code, text| {
         let summary = text.lines().next().unwrap_or_default();
-        // The shipped dump has a last copy on worker1; five of the others are named.
+        // The shipped dump has a last replica on worker1. The summary names five of the other nodes.
         assert!(code == 3 && summary.starts_with("BLOCKED worker1; "), "{text}");
         assert!(summary.ends_with(&format!(" and {} more", nodes() - 6)), "{text}");
-        // A slow machine does not get through a large matrix in the time that a sweep has, and says so.
+        // A slow machine may not finish a large matrix within the sweep's time limit, which maint reports.
         let mut unknown = text.lines().filter(|line| line.starts_with("  ? "));
         assert!(unknown.all(|line| line.contains("already took")), "{text}");
     })

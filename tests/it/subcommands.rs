@@ -1,4 +1,4 @@
-//! The verbs that ask for runs, steer and look at them: usage errors, and conversations with an API server.
+//! Tests the subcommands that create, control and show runs: usage errors and API interactions.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
@@ -56,7 +56,7 @@ fn usage_errors_need_no_cluster() {
             "error: unknown gate `longhorn-volume`, did you mean `longhorn-volumes`?",
         ),
         (
-            "a gate that nobody may waive",
+            "a gate that cannot be overridden",
             &["reboot", "w", "--action", "pod", "--yes", "--override", "control-plane=x"],
             "error: gate control-plane cannot be waived: ",
         ),
@@ -66,12 +66,12 @@ fn usage_errors_need_no_cluster() {
             "error: --override attachments needs a reason: --override 'attachments=WHY'\n",
         ),
         (
-            "less than the scope asks",
+            "a weaker strategy than the scope's",
             &["reboot", "w", "--action", "pod", "--yes", "--strategy", "cordon-only"],
             "error: scope `reboot` drains: --strategy may ask for more than the scope, never for less\n",
         ),
         (
-            "an odd wait",
+            "an invalid --wait",
             &["reboot", "w", "--wait", "soon"],
             "error: invalid value 'soon' for '--wait <DURATION>': wanted a",
         ),
@@ -80,7 +80,7 @@ fn usage_errors_need_no_cluster() {
             &["reboot", "w", "--action", "pod"],
             "error: nobody can be asked, since this is no terminal: say --yes to mean it\n",
         ),
-        ("nobody", &["reboot", "w", "--action", "pod", "--yes", "--as", " "], "error: --as needs a name"),
+        ("a blank --as", &["reboot", "w", "--action", "pod", "--yes", "--as", " "], "error: --as needs a name"),
         (
             "no command",
             &["run", "w", "--scope", "reboot", "--yes"],
@@ -97,17 +97,17 @@ fn usage_errors_need_no_cluster() {
             "error: the following required arguments were not provided:\n  --reason <TEXT>",
         ),
         (
-            "an odd end",
+            "an invalid --until",
             &["halt", "--until", "tomorrow"],
             "error: invalid value 'tomorrow' for '--until <WHEN>': wanted a time with its zone",
         ),
         (
-            "an odd instant",
+            "an invalid --at",
             &["windows", "--at", "yesterday"],
             "error: invalid value 'yesterday' for '--at <TIME>': wanted a time with its zone, such as 2026-12-05T01:00:00Z",
         ),
         (
-            "an odd clock of a dump",
+            "an invalid --now",
             &["doctor", "--from", "x", "--now", "12:00"],
             "error: invalid value '12:00' for '--now <TIME>': wanted a time with its zone",
         ),
@@ -135,7 +135,7 @@ fn the_crds_are_yaml_for_kubectl() {
     let expected = crds().expect("schemas");
     let documents: Vec<Value> =
         run.stdout.split("---\n").skip(1).map(|text| serde_saphyr::from_str(text).expect("YAML")).collect();
-    assert_eq!(documents, expected, "what is read is what was meant");
+    assert_eq!(documents, expected, "the YAML round-trips");
     let run = maint(&["crds", "-o", "json"]);
     let list: Value = serde_json::from_str(&run.stdout).expect("JSON");
     assert_eq!((&list["kind"], list["items"].as_array()), (&json!("List"), Some(&expected)));
@@ -166,7 +166,7 @@ fn missing_crds_and_permissions_print_a_remedy() {
             "error: you lack the right to list maintenances.maint.dev: ",
         ),
         (
-            "say",
+            "resume",
             refused(&format!("PATCH {MAINTENANCES}/worker2-x7k2m")),
             &["resume", "worker2-x7k2m"],
             "error: you lack the right to patch maintenances.maint.dev: ",
@@ -222,12 +222,12 @@ fn status_output_and_exit_codes() {
     let halt = json!({"metadata": {"name": "maint-control", "namespace": "maint"},
         "data": {"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#}});
     let rows: Vec<(&str, Api, i32, &str)> = vec![
-        ("nobody leads", Api::new(), 0, "‼ NO LEADER: nothing starts or goes on\n  context fake (http://127.0.0.1:"),
+        ("no leader", Api::new(), 0, "‼ NO LEADER: nothing starts or goes on\n  context fake (http://127.0.0.1:"),
         ("held", Api::new().with_run(&record("Held")), 5, "× HELD worker2: a person is needed, nothing else starts\n"),
-        ("held and unread", forbidden(Api::new().with_run(&record("Held"))), 5, "× HELD worker2: "),
-        ("unread", forbidden(Api::new()), 4, "? UNKNOWN: parts could not be read\n"),
+        ("held and unreadable", forbidden(Api::new().with_run(&record("Held"))), 5, "× HELD worker2: "),
+        ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: parts could not be read\n"),
         (
-            "a record that cannot be understood",
+            "a malformed Maintenance",
             Api::new().with_run(&{
                 let mut malformed = record("Held");
                 malformed["status"]["term"] = json!("three");
@@ -288,7 +288,7 @@ worker2 is on hold until `maint release worker2`: no run of it starts, and its c
     let run = api.maint(&["hold", "workr1", "--reason", "r"]);
     assert_eq!(run.code, 2, "{run}");
     let run = api.maint(&["halt", "--until", "2020-01-01T00:00:00Z"]);
-    assert_eq!(run.code, 2, "an end that is over: {run}");
+    assert_eq!(run.code, 2, "an end time in the past: {run}");
 }
 
 #[test]
@@ -389,5 +389,5 @@ fn an_interrupt_stops_only_the_watch() {
         stderr.contains("interrupted: only the watching ends, the run goes on\n  look: maint show worker2-x7k2m\n"),
         "{stderr}"
     );
-    assert_eq!(api.writes().len(), 1, "the word, and no cancel");
+    assert_eq!(api.writes().len(), 1, "one resume and no cancel");
 }

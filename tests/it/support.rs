@@ -1,11 +1,11 @@
-//! Runs the built binary in a bare environment and shows what it did.
+//! Runs the built binary in a clean environment and captures its output.
 
 use std::ffi::OsStr;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What a run did.
+/// The exit code and output of one invocation.
 pub struct Run {
     pub code: i32,
     pub stdout: String,
@@ -41,7 +41,7 @@ pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// A folder with these files, and its path as an argument.
+/// Creates a temporary directory with these files and also returns its path as a string.
 pub fn folder(files: &[(&str, &str)]) -> (tempfile::TempDir, String) {
     let folder = tempfile::tempdir().expect("a folder");
     for (name, text) in files {
@@ -51,7 +51,7 @@ pub fn folder(files: &[(&str, &str)]) -> (tempfile::TempDir, String) {
     (folder, path)
 }
 
-/// A folder with a copy of the shipped dump, to be bent.
+/// Creates a temporary copy of the shipped dump for editing.
 pub fn copied_dump() -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().expect("a folder");
     for entry in std::fs::read_dir(root().join(DUMP)).expect("the dump") {
@@ -66,7 +66,7 @@ pub fn copied_dump() -> (tempfile::TempDir, PathBuf) {
 pub const DUMP: &str = "tests/fixtures/three-node-k3s";
 
 impl Run {
-    /// Without the path of a folder that differs each time.
+    /// Replaces a temporary path with `DUMP` to make the output stable.
     pub fn without(mut self, path: &str) -> Self {
         for text in [&mut self.stdout, &mut self.stderr, &mut self.line] {
             *text = text.replace(path, "DUMP");

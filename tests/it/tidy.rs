@@ -1,4 +1,5 @@
-//! Rules of the tree that no compiler checks. `MAINT_BLESS=1` writes what is generated instead of comparing it.
+//! Checks repository conventions that the compiler cannot. `MAINT_BLESS=1` rewrites generated files instead of
+//! comparing them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,11 +11,11 @@ use maint_core::gates::{COMMON_REASONS, GATES};
 
 use crate::support::{DUMP, maint, root};
 
-/// Lines of a file from which it is worth splitting, and from which it must be.
+/// The line counts above which a file should be split, and must be split.
 const SOFT_CAP: usize = 400;
 const HARD_CAP: usize = 700;
 
-/// All files below a folder of the tree whose names end so.
+/// All files under a directory of the repository whose names have this suffix.
 pub fn files(below: &str, suffix: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     walk(&root().join(below), suffix, &mut found);
@@ -52,7 +53,7 @@ pub fn assert_none(what: &str, found: &[String]) {
     assert!(found.is_empty(), "{what}:\n{}", found.join("\n"));
 }
 
-/// Lines of code with their numbers: no comments, since those may speak of what is forbidden.
+/// Numbered lines of code. Comments are skipped, because they may mention forbidden names.
 fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.lines()
         .enumerate()
@@ -64,7 +65,7 @@ fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
 fn every_source_has_a_module_header() {
     let bad: Vec<String> =
         sources().iter().filter(|path| !read_text(path).starts_with("//! ")).map(|path| relative_path(path)).collect();
-    assert_none("the first line is no `//! ` sentence", &bad);
+    assert_none("the first line is not a `//! ` comment", &bad);
 }
 
 #[test]
@@ -91,7 +92,7 @@ fn core_has_no_side_effects() {
     let mut bad = Vec::new();
     for path in files("src/core", ".rs") {
         for (line, text) in code(&read_text(&path)) {
-            // A figure is printed by the test that measures it.
+            // Tests may print the figures that they measure.
             if text.contains("println!(\"figure ") {
                 continue;
             }
@@ -100,7 +101,7 @@ fn core_has_no_side_effects() {
             }
         }
     }
-    assert_none("src/core is pure", &bad);
+    assert_none("src/core must be pure", &bad);
 }
 
 fn dependencies(manifest: &str) -> BTreeSet<String> {
@@ -111,7 +112,7 @@ fn dependencies(manifest: &str) -> BTreeSet<String> {
 
 #[test]
 fn dependencies_point_toward_core() {
-    // Cargo.toml, the members it may depend on, packages it must not.
+    // The manifest, the workspace members it may depend on, and forbidden packages.
     let io = ["tokio", "kube", "kube-client", "kube-runtime", "reqwest", "hyper", "axum", "tower", "rustls"];
     let rows: &[(&str, &[&str], &[&str])] = &[
         ("src/core/Cargo.toml", &[], &io),
@@ -157,7 +158,7 @@ fn the_modules_of_core_form_no_cycle() {
     assert!(graph.is_empty(), "these modules import each other: {graph:#?}");
 }
 
-/// Wrong versions of our own rules are for the simulated cluster: nobody gets them who did not ask by name.
+/// Mutants are only for the simulator and must be enabled explicitly.
 #[test]
 fn default_and_image_builds_have_no_mutants() {
     for manifest in ["Cargo.toml", "src/core/Cargo.toml", "src/engine/Cargo.toml", "src/sim/Cargo.toml"] {
@@ -165,14 +166,14 @@ fn default_and_image_builds_have_no_mutants() {
         let features = text.parse::<toml::Table>().expect("TOML").get("features").cloned();
         let default = features.as_ref().and_then(|features| features.get("default"));
         assert_eq!(default, None, "{manifest} has default features");
-        // The package that makes the program does not know of them at all.
+        // The binary's package must not mention the feature at all.
         let lines = text.lines().filter(|line| line.contains("planted") && !line.starts_with('#')).count();
         assert_eq!(lines, usize::from(manifest != "Cargo.toml"), "{manifest}");
     }
     for path in files("deploy", "") {
         let flags = ["all-features", "features planted", "features=planted"];
         let bad = read_text(&path).lines().any(|line| flags.iter().any(|one| line.contains(one)));
-        assert!(!bad, "{} may plant bugs", relative_path(&path));
+        assert!(!bad, "{} may enable mutants", relative_path(&path));
     }
     let bugs = read_text(&root().join("src/core/mutants.rs"));
     let names = bugs.lines().filter_map(|line| line.trim().split_once(", \"")).map(|(name, _)| name);
@@ -181,7 +182,7 @@ fn default_and_image_builds_have_no_mutants() {
     let rules: Vec<String> =
         ["src/core", "src/engine"].iter().flat_map(|below| files(below, ".rs")).map(|path| read_text(&path)).collect();
     let unused: Vec<&String> = names.iter().filter(|name| !rules.iter().any(|text| text.contains(*name))).collect();
-    assert_eq!(unused, Vec::<&String>::new(), "they are planted nowhere");
+    assert_eq!(unused, Vec::<&String>::new(), "these mutants are unused");
 }
 
 #[test]
@@ -207,11 +208,11 @@ fn the_main_file_stays_small() {
 
 #[test]
 fn no_test_is_skipped() {
-    // Written apart, so that this file does not name it.
+    // Split, so that this file does not match itself.
     let skip = concat!("#[", "ignore");
     let bad: Vec<String> =
         sources().iter().filter(|path| read_text(path).contains(skip)).map(|path| relative_path(path)).collect();
-    assert_none("tests that never run prove nothing", &bad);
+    assert_none("tests must not be ignored", &bad);
 }
 
 #[test]
@@ -223,7 +224,7 @@ fn the_top_level_has_only_expected_entries() {
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
         .filter(|name| !name.starts_with('.') && !allowed.contains(&name.as_str()))
         .collect();
-    assert_none("not agreed", &bad);
+    assert_none("unexpected top-level entries", &bad);
 }
 
 const HEADINGS: [&str; 6] =
@@ -272,8 +273,8 @@ fn every_runbook_has_a_reason() {
 #[test]
 fn the_runbook_index_is_up_to_date() {
     let mut text = String::from(
-        "# Runbooks\n\nOne for each reason that maint gives, by the gate that gives it; `maint explain REASON` prints it.\n\
-         Generated from the gate table by `MAINT_BLESS=1 cargo test --test it tidy`.\n",
+        "# Runbooks\n\nThere is one runbook for each reason that maint reports, grouped by gate. `maint explain \
+         REASON` prints it.\nGenerated from the gate table by `MAINT_BLESS=1 cargo test --test it tidy`.\n",
     );
     let mut listed = BTreeSet::new();
     let mut section = |title: &str, reasons: &[Reason]| {
@@ -322,14 +323,14 @@ fn meaning(reason: Reason) -> String {
 
 #[test]
 fn the_guide_shows_the_real_output() {
-    let mut gates = String::from("| gate | asks | default |\n|---|---|---|\n");
+    let mut gates = String::from("| gate | checks | default |\n|---|---|---|\n");
     for gate in GATES {
         gates.push_str(&format!("| `{}` | {} | {} |\n", gate.id, gate.doc, gate.default_policy));
     }
     let run = maint(&["check", "worker1", "--from", DUMP]);
     let blocked = format!("```\n{}```\n", run.stdout);
     let help = maint(&["--help"]).stdout;
-    let codes = help.split_once("Exit codes:\n").expect("the help tells the exit codes").1;
+    let codes = help.split_once("Exit codes:\n").expect("the help lists the exit codes").1;
     let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
     let blocks = [
         ("gates", "gates", gates),
@@ -343,7 +344,7 @@ fn the_guide_shows_the_real_output() {
     }
 }
 
-/// The line that saves a dump: every row of the source table, and the CRDs.
+/// The shell command that saves a dump of all sources and the CRDs.
 fn dump_line() -> String {
     let crds = ("/apis/apiextensions.k8s.io/v1".to_owned(), BTreeSet::from(["customresourcedefinitions"]));
     let mut groups = BTreeMap::from([crds]);
@@ -374,7 +375,7 @@ fn relative_links_resolve() {
             }
         }
     }
-    assert_none("links to nothing", &bad);
+    assert_none("broken links", &bad);
 }
 
 #[test]
@@ -384,7 +385,7 @@ fn decisions_are_numbered_consecutively() {
         let name = path.file_name().expect("a name").to_string_lossy().into_owned();
         let expected = format!("{:04}", index + 1);
         if name.split('-').next() != Some(expected.as_str()) {
-            bad.push(format!("{name} comes where {expected} is wanted"));
+            bad.push(format!("{name}: expected number {expected}"));
         }
         let heading = read_text(path).lines().next().unwrap_or_default().to_owned();
         if !heading.starts_with(&format!("# {}", name.split('-').next().unwrap_or_default())) {
@@ -392,7 +393,7 @@ fn decisions_are_numbered_consecutively() {
         }
     }
     assert_none("decisions", &bad);
-    // What a page calls `decision NNNN` is there.
+    // Every `decision NNNN` reference must exist.
     let known: Vec<String> = files("runbooks/decisions", ".md").iter().map(|path| relative_path(path)).collect();
     for page in files("", ".md") {
         for rest in read_text(&page).split("decision ").skip(1) {
@@ -420,5 +421,5 @@ pub fn assert_or_bless(path: &Path, expected: &str) {
         fs::write(path, expected).expect("written");
         return;
     }
-    panic!("{} differs from what is generated; MAINT_BLESS=1 writes it. Wanted:\n{expected}", relative_path(path));
+    panic!("{} is out of date; run with MAINT_BLESS=1 to update it. Expected:\n{expected}", relative_path(path));
 }

@@ -1,4 +1,4 @@
-//! `maint windows`.
+//! Tests `maint windows`.
 
 use crate::support::{assert_run, folder, maint};
 
@@ -26,7 +26,7 @@ fn open_closed_and_never() {
     let (_folder, path) = folder(&[("maint.toml", TEXT)]);
     let config = format!("{path}/maint.toml");
     let at = |time: &str| maint(&["windows", "--config", &config, "--at", time]).without(&path);
-    // The last Saturday of October 2026: its clocks go back at 01:00Z, and only Berlin's do.
+    // The last Saturday of October 2026. Berlin's clocks go back that night at 01:00Z, and UTC is unaffected.
     assert_run!("windows_closed", at("2026-10-24T12:00:00Z"));
     assert_run!("windows_open", at("2026-10-22T23:00:07Z"));
     assert_run!("windows_never", maint(&["windows", "--at", "2026-10-24T12:00:00Z"]));

@@ -1,4 +1,4 @@
-//! `maint canary`: what the canary's pod runs. Asks DNS and no API server.
+//! `maint canary`: the command that the canary pod runs. It queries DNS and does not contact an API server.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -20,28 +20,28 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 /// Arguments of `canary`.
 #[derive(Debug, Args)]
 pub struct Canary {
-    /// The DNS server; else the first one of /etc/resolv.conf
+    /// DNS server to query [default: the first nameserver in /etc/resolv.conf]
     #[arg(long, value_name = "ADDRESS:PORT")]
     server: Option<SocketAddr>,
-    /// The full name that is asked for
+    /// Fully qualified name to look up
     #[arg(long, default_value_t = config::Canary::default().name)]
     name: String,
-    /// Queries over UDP, and as many over TCP
+    /// Number of queries per protocol (UDP and TCP)
     #[arg(long, value_name = "COUNT", default_value_t = config::Canary::default().queries, value_parser = value_parser!(u16).range(1..))]
     queries: u16,
-    /// Queries that may be lost over each of the two; with more the exit code is 3
+    /// Lost queries allowed per protocol; more result in exit code 3
     #[arg(long, value_name = "COUNT", default_value_t = config::Canary::default().max_lost)]
     max_lost: u16,
-    /// How long each answer is waited for
+    /// Timeout for each query
     #[arg(long, value_name = "MILLISECONDS", default_value_t = 2000, value_parser = value_parser!(u64).range(1..=60_000))]
     query_timeout_ms: u64,
-    /// Write the counts to this file too, as JSON
+    /// Also write the counts to this file as JSON
     #[arg(long, value_name = "PATH")]
     result_file: Option<PathBuf>,
 }
 
 impl Canary {
-    /// Runs it.
+    /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let server = self.server.map_or_else(nameserver, Ok)?;
         let canary =
@@ -63,6 +63,6 @@ impl Canary {
 }
 
 fn nameserver() -> anyhow::Result<SocketAddr> {
-    let none = || format!("no DNS server could be taken from {RESOLV_CONF}; name one by --server");
+    let none = || format!("cannot read a nameserver from {RESOLV_CONF}; specify one with --server");
     canary::first_nameserver(&fs::read_to_string(RESOLV_CONF).with_context(none)?).with_context(none)
 }

@@ -1,4 +1,4 @@
-//! `maint check`: gather facts, ask all gates, render. Changes nothing.
+//! `maint check`: gathers facts, evaluates all gates and prints the findings. Read-only.
 
 use std::collections::BTreeMap;
 
@@ -16,23 +16,23 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 /// Arguments of `check`.
 #[derive(Debug, Args)]
 pub struct Check {
-    /// Node to judge; without it all nodes are judged, and the worst answer is the exit code
+    /// Node to check; if omitted, all nodes are checked and the worst result sets the exit code
     node: Option<String>,
-    /// Why the node is to be maintained: service-restart, reboot, power-off, or one of the configuration
+    /// Kind of maintenance: service-restart, reboot, power-off, or a configured scope
     #[arg(long, value_name = "NAME", default_value = Scope::DEFAULT)]
     scope: String,
     #[command(flatten)]
     input: Input,
-    /// Which moment of a run to judge: start, cordoned, handover, verify or settle
+    /// Moment of the run to evaluate: start, cordoned, handover, verify or settle
     #[arg(long, default_value = "start")]
     moment: Moment,
-    /// Judge as for a person who asks; else as for an unattended run at night
+    /// Evaluate for a manual run instead of an unattended one
     #[arg(long)]
     manual: bool,
 }
 
 impl Check {
-    /// Runs it.
+    /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let scope = Scope::find(&settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
@@ -73,18 +73,18 @@ impl Check {
     }
 }
 
-/// The nodes to judge. A node that cannot be decoded is one of them: its gates say what is wrong with it.
+/// Returns the nodes to check. Malformed nodes are included, so that their gates report the problem.
 pub fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>> {
     let known = match (&facts.nodes, node) {
         (Observation::Known { value, .. }, _) => value.iter().filter_map(node_name).collect::<Vec<_>>(),
-        // Without a list nobody can say that there is no such node: the gates answer, unknown as they are.
+        // Without a node list the name cannot be validated. The gates then report unknown.
         (_, Some(node)) => return Ok(vec![node.to_owned()]),
         (Observation::Failed { kind, detail, .. }, None) => {
-            let text = format!("cannot tell which nodes there are ({kind}): {detail}");
+            let text = format!("cannot list nodes ({kind}): {detail}");
             return Err(Failure { exit: Exit::Unknown, text }.into());
         }
         (_, None) => {
-            let text = "cannot tell which nodes there are".to_owned();
+            let text = "cannot list nodes".to_owned();
             return Err(Failure { exit: Exit::Unknown, text }.into());
         }
     };
@@ -102,7 +102,7 @@ fn node_name(item: &Item<maint_core::facts::Node>) -> Option<String> {
     }
 }
 
-/// What this input cannot answer.
+/// The live-only sources that were not read.
 pub fn unread_sources(facts: &Facts) -> Vec<SourceId> {
     let mut sources = Vec::new();
     if matches!(facts.api_servers, Observation::NotAsked) {

@@ -1,4 +1,4 @@
-//! `maint config`: check a file, show what is in force.
+//! `maint config`: validates a configuration file or shows the effective settings.
 
 use std::path::{Path, PathBuf};
 
@@ -10,31 +10,31 @@ use serde_json::json;
 
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
-/// Verbs of `config`.
+/// Subcommands of `config`.
 #[derive(Debug, Subcommand)]
 pub enum Config {
-    /// Check a configuration file and show all that is wrong with it
+    /// Validate a configuration file and list all errors
     Check {
-        /// The file; else the one of --config
+        /// File to validate [default: the value of --config]
         file: Option<PathBuf>,
     },
-    /// Show the settings in force, as TOML
+    /// Print the effective settings as TOML
     Show,
 }
 
 impl Config {
-    /// Runs one of them.
+    /// Runs the subcommand.
     pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         match self {
             Self::Check { file } => {
                 let Some(path) = file.as_ref().or(common.config.as_ref()) else {
-                    return Err(Failure::usage("no file to check: name one, or set --config or MAINT_CONFIG").into());
+                    return Err(Failure::usage("no file to check: pass a path, or set --config or MAINT_CONFIG").into());
                 };
                 for warning in read(path, common)?.warnings() {
                     terminal::stderr(&format!("warning: {warning}\n"))?;
                 }
                 match common.output {
-                    Output::Text => terminal::stdout(&format!("{} is fine\n", path.display()))?,
+                    Output::Text => terminal::stdout(&format!("{} is valid\n", path.display()))?,
                     Output::Json => {
                         let (api_version, file) = (names::OUTPUT_API_VERSION, path.display().to_string());
                         terminal::json(
@@ -60,7 +60,7 @@ impl Config {
 
 /// Reads a configuration file.
 pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("{}: cannot be read", path.display()))?;
+    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)
         .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colors_stderr())))
 }

@@ -1,14 +1,14 @@
-//! `maint crds`: the CustomResourceDefinitions, for `kubectl apply -f -`. Needs no cluster.
+//! `maint crds`: prints the CustomResourceDefinitions for `kubectl apply -f -`. Needs no cluster.
 
 use maint_core::api;
 use serde_json::json;
 
 use crate::cli::{Common, Exit, Output, terminal};
 
-/// Prints them: two YAML documents, or one List as JSON.
+/// Prints the CRDs as two YAML documents, or as one JSON List.
 ///
 /// # Errors
-/// If they cannot be written.
+/// If the output cannot be written.
 pub fn run(common: &Common) -> anyhow::Result<Exit> {
     let crds = api::crds()?;
     match common.output {
@@ -20,7 +20,7 @@ pub fn run(common: &Common) -> anyhow::Result<Exit> {
             }
             terminal::stdout(&text)?;
         }
-        // kubectl applies a List like its items, which plain documents of maint.dev/v1 would not be.
+        // Use a List instead of a maint.dev/v1 document, so that kubectl can apply it.
         Output::Json => terminal::json(&json!({"apiVersion": "v1", "kind": "List", "items": crds}))?,
     }
     Ok(Exit::Success)

@@ -1,6 +1,6 @@
-//! `maint demo`: one night of a cluster in memory, told while it happens. Asks no cluster and changes nothing.
+//! `maint demo`: simulates one night on an in-memory cluster and prints the events as they happen. Needs no cluster.
 //!
-//! The night has a runtime of its own, whose time it moves on: so it is the same at every speed.
+//! The simulation has its own runtime and clock, so the result is the same at every speed.
 
 mod files;
 mod screen;
@@ -24,37 +24,37 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 use files::Files;
 use screen::Screen;
 
-/// Seconds of the night in one second. The first story lasts 22 minutes: half a minute then.
+/// Simulated seconds per real second. At this speed the default scenario's 22 minutes take half a minute.
 const DEFAULT_SPEED: &str = "45";
-/// Half as fast as life, and as fast as any machine can.
+/// From half of real time to faster than any machine can run.
 const SPEED_RANGE: (f64, f64) = (0.5, 100_000.0);
 
 /// Arguments of `demo`.
 #[derive(Debug, Args)]
 #[command(after_long_help = scenario_help())]
 pub struct Demo {
-    /// Which night; --help lists them
+    /// Scenario to run (--help lists them)
     #[arg(long, value_name = "NAME", default_value = DEMO_SCENARIOS[0].name, hide_possible_values = true,
         value_parser = PossibleValuesParser::new(DEMO_SCENARIOS.iter().map(|story| story.name)))]
     scenario: String,
-    /// Seconds of the night in one second, 0.5 to 100000
+    /// Simulated seconds per real second, from 0.5 to 100000
     #[arg(long, value_name = "FACTOR", default_value = DEFAULT_SPEED, value_parser = parse_speed)]
     speed: f64,
-    /// Open the cluster to kubectl and maint, and keep it until Ctrl-C. Its night ends now instead of beginning at two
+    /// Expose the simulated cluster to kubectl and maint until Ctrl-C. The scenario then ends at the current time
+    /// instead of starting at 02:00
     #[arg(long)]
     serve: bool,
 }
 
-/// A speed that makes sense.
 fn parse_speed(text: &str) -> Result<f64, String> {
     let (least, most) = SPEED_RANGE;
     match text.parse::<f64>() {
         Ok(speed) if (least..=most).contains(&speed) => Ok(speed),
-        _ => Err(format!("wanted a number from {least} to {most}")),
+        _ => Err(format!("expected a number from {least} to {most}")),
     }
 }
 
-/// The list of nights below `--help`.
+/// The list of scenarios shown below `--help`.
 fn scenario_help() -> String {
     let width = DEMO_SCENARIOS.iter().map(|scenario| scenario.name.len()).max().unwrap_or_default();
     let mut text = "Scenarios:\n".to_owned();
@@ -65,21 +65,21 @@ fn scenario_help() -> String {
 }
 
 impl Demo {
-    /// Runs it: 0 if the night ends as it should.
+    /// Runs the scenario. Exits with 0 if it ends as expected.
     ///
     /// # Errors
     /// If it does not.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
-        let scenario = DemoScenario::named(&self.scenario).context("a scenario that clap knows is one")?;
+        let scenario = DemoScenario::named(&self.scenario).context("unknown scenario")?;
         let now = Clock::real().now();
         let start = if self.serve { truncate_to_minute(now - scenario.max_duration()) } else { last_two_o_clock(now) };
         let pace = Pace::Speed(self.speed);
         let listener = if self.serve { Some(Listeners::new()?) } else { None };
         let mut screen = Screen::new(common);
-        // Its time is its own, and so is its thread.
+        // The simulation has its own clock, so it needs its own thread.
         let task = tokio::task::spawn_blocking(move || -> anyhow::Result<Outcome> {
-            let runtime = demo::runtime().context("a runtime for the night cannot be had")?;
+            let runtime = demo::runtime().context("cannot create a runtime for the simulation")?;
             let outcome = runtime.block_on(async {
                 let simulation = Night::new(scenario, start, pace, listener.as_ref());
                 screen.print_intro(scenario, start)?;
@@ -90,13 +90,14 @@ impl Demo {
                 let mut interrupts = Interrupts::listen()?;
                 tokio::select! {
                     biased;
-                    // A Ctrl-C after the story ends the stay, and the story has come out already.
+                    // After the scenario has finished, Ctrl-C only stops serving and the outcome still counts.
                     outcome = simulation.run(&mut screen) => Ok::<_, anyhow::Error>(Some(outcome?)),
                     () = interrupts.next() => Ok(None),
                 }
             })?;
             screen.clear()?;
-            let failure = || Failure { exit: Exit::Interrupted, text: "interrupted: the night is not over".to_owned() };
+            let failure =
+                || Failure { exit: Exit::Interrupted, text: "interrupted before the scenario finished".to_owned() };
             Ok(outcome.ok_or_else(failure)?)
         });
         let outcome = task.await??;
@@ -104,7 +105,7 @@ impl Demo {
     }
 }
 
-/// Tells the document where one is wanted, and what is not as it must be.
+/// Prints the JSON document if requested, and fails if the outcome differs from the expected one.
 fn conclude(common: &Common, scenario: &DemoScenario, outcome: &Outcome) -> anyhow::Result<Exit> {
     if common.output == Output::Json {
         terminal::json(&json!({
@@ -119,19 +120,18 @@ fn conclude(common: &Common, scenario: &DemoScenario, outcome: &Outcome) -> anyh
     if outcome.differences.is_empty() {
         return Ok(Exit::Success);
     }
-    let mut text = format!("the night did not end as scenario `{}` must:", scenario.name);
+    let mut text = format!("scenario `{}` did not end as expected:", scenario.name);
     for difference in &outcome.differences {
         let _ = write!(text, "\n  {difference}");
     }
     anyhow::bail!(text)
 }
 
-/// Without its seconds.
 fn truncate_to_minute(at: Timestamp) -> Timestamp {
     Timestamp::from_second(at.as_second().div_euclid(60) * 60).unwrap_or(at)
 }
 
-/// The last 02:00 UTC that has passed.
+/// The most recent 02:00 UTC.
 fn last_two_o_clock(now: Timestamp) -> Timestamp {
     let day = 86_400;
     let second = (now.as_second() - 7_200).div_euclid(day) * day + 7_200;

@@ -1,4 +1,4 @@
-//! `maint doctor`: is what maint depends on set up so that it works? Changes nothing.
+//! `maint doctor`: checks that maint's dependencies are set up correctly. Read-only.
 
 use clap::Args;
 use maint_core::doctor::{self, Input as Question};
@@ -11,11 +11,11 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Shown below `maint doctor --help`.
 pub const HELP: &str = "\
 Examples:
-  maint doctor                          look at the present cluster
-  maint doctor --from DUMP              look at a saved one (kubectl get daemonsets,pods,nodes,leases ... -A -o yaml)
+  maint doctor                          check the current cluster
+  maint doctor --from DUMP              check a dump (kubectl get daemonsets,pods,nodes,leases ... -A -o yaml)
   maint doctor -o json | jq '.checks[].findings[] | select(.status == \"block\")'
 
-It ends with 0 if all is fine or only warns, 3 if something must be changed, 4 if something could not be judged.";
+Exits with 0 if all checks pass or only warn, 3 if something must be fixed, and 4 if a check could not be evaluated.";
 
 /// Arguments of `doctor`.
 #[derive(Debug, Args)]
@@ -26,10 +26,10 @@ pub struct Doctor {
 }
 
 impl Doctor {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is nothing to look at.
+    /// If the cluster or the dump cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let gathered = self.input.gather(common, &settings, doctor::sources(), None).await?;

@@ -1,4 +1,4 @@
-//! `maint halt` and `unhalt`: everything waits, or goes on.
+//! `maint halt` and `maint unhalt`: pause and resume all maintenance.
 
 use std::fmt::Write as _;
 
@@ -16,37 +16,38 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 /// Arguments of `halt`.
 #[derive(Debug, Args)]
 pub struct Halt {
-    /// Why, for those who find it halted
+    /// Reason for the halt, shown to other users
     #[arg(long, value_name = "TEXT", default_value = "no reason given")]
     reason: String,
-    /// When it ends by itself: a time such as 2026-12-05T08:00:00Z or a duration such as 8h; else until `maint unhalt`
+    /// When the halt expires: a time such as 2026-12-05T08:00:00Z or a duration such as 8h [default: until `maint
+    /// unhalt`]
     #[arg(long, value_name = "WHEN")]
     until: Option<Until>,
     #[command(flatten)]
     who: Requester,
 }
 
-/// The halt that is in the cluster.
+/// The cluster's current halt.
 enum HaltState {
-    /// None, or one that is over.
+    /// There is no halt, or it has expired.
     None,
-    /// This one.
+    /// An active halt.
     Halt(HaltDocument),
-    /// One that cannot be read: it counts.
+    /// A halt that cannot be parsed. It counts as active.
     Unreadable,
-    /// Whether there is one is not known.
+    /// The control ConfigMap could not be read.
     Unknown,
 }
 
 impl Halt {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If the end is over already, or the API server does not take it.
+    /// If `--until` is in the past, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         if self.reason.trim().is_empty() {
-            return Err(Failure::usage("--reason is empty: say why, for whoever finds it").into());
+            return Err(Failure::usage("--reason must not be empty").into());
         }
         let session = Session::open(common).await?;
         let since = session.now();
@@ -55,9 +56,9 @@ impl Halt {
         let halt = HaltDocument { by, reason: self.reason.clone(), since, until };
         write(&session, Some(&halt)).await?;
         if let HaltState::Halt(old) = before {
-            terminal::stderr(&format!("it replaces the halt of {} since {}: {}\n", old.by, old.since, old.reason))?;
+            terminal::stderr(&format!("replaced the halt set by {} at {}: {}\n", old.by, old.since, old.reason))?;
         }
-        // It is halted whatever the records say; they only tell what waits.
+        // The halt is already in effect. The list only shows the affected runs.
         let records = session.list(false).await;
         match common.output {
             Output::Text => terminal::stdout(&describe_halt(&halt, records.as_deref().ok()))?,
@@ -67,28 +68,28 @@ impl Halt {
             }))?,
         }
         if let Err(error) = records {
-            terminal::stderr(&format!("halted; which runs wait could not be read: {error}\n"))?;
+            terminal::stderr(&format!("halted, but cannot list the affected runs: {error}\n"))?;
         }
         Ok(Exit::Success)
     }
 }
 
-/// Runs `unhalt`.
+/// Runs `maint unhalt`.
 ///
 /// # Errors
-/// If the API server does not take it.
+/// If the API server rejects the write.
 pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
     let before = current_halt(&session).await;
     write(&session, None).await?;
     let (was, text) = match before {
-        HaltState::None => (None, "nothing was halted\n".to_owned()),
+        HaltState::None => (None, "maintenance was not halted\n".to_owned()),
         HaltState::Halt(halt) => {
-            let text = format!("goes on; it was halted by {} since {}: {}\n", halt.by, halt.since, halt.reason);
+            let text = format!("resumed; removed the halt set by {} at {}: {}\n", halt.by, halt.since, halt.reason);
             (Some(halt), text)
         }
-        HaltState::Unreadable => (None, "goes on; the halt could not be read, and is gone\n".to_owned()),
-        HaltState::Unknown => (None, "goes on; whether it was halted could not be read\n".to_owned()),
+        HaltState::Unreadable => (None, "resumed; removed an unreadable halt\n".to_owned()),
+        HaltState::Unknown => (None, "resumed; the previous halt state could not be read\n".to_owned()),
     };
     match common.output {
         Output::Text => terminal::stdout(&text)?,
@@ -102,9 +103,9 @@ pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
 async fn write(session: &Session, halt: Option<&HaltDocument>) -> anyhow::Result<()> {
     let document = halt.map(serde_json::to_value).transpose()?;
     session.requests.halt(document.as_ref()).await.map_err(|error| match error {
-        // The ConfigMap is created where it is missing, so only its namespace can be.
+        // A missing ConfigMap is created, so NotFound refers to the namespace.
         maint_engine::execute::WriteError::NotFound(detail) => anyhow::anyhow!(
-            "namespace {} is not there: {detail}\n  what helps: -n NAME names maint's own",
+            "namespace {} does not exist: {detail}\n  hint: specify maint's namespace with -n NAME",
             session.settings.namespace
         ),
         error => explain(error, Permission::HALT),
@@ -125,27 +126,27 @@ async fn current_halt(session: &Session) -> HaltState {
     }
 }
 
-/// What waits now.
+/// Describes the halt and its effect on each unfinished run.
 fn describe_halt(halt: &HaltDocument, records: Option<&[Maintenance]>) -> String {
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until: Timestamp| format!("until {until}"));
-    let mut text = format!("halted {end}: nothing starts, no pod is evicted, no reboot is released\n");
+    let mut text = format!("halted {end}: no runs start, no pods are evicted and no reboots are granted\n");
     for record in records.into_iter().flatten() {
         let _ = writeln!(text, "  {}: {}", name_and_phase(record), halt_effect(record.phase()));
     }
     text
 }
 
-/// What a halt means to a run in this phase.
+/// The effect of a halt on a run in this phase.
 const fn halt_effect(phase: Phase) -> &'static str {
     match phase {
         Phase::Pending => "does not start",
         phase if is_before_commit(phase) => {
-            "its node stays as it is, cordoned; `maint cancel` puts it back after unhalt"
+            "paused, and the node stays cordoned; `maint cancel` rolls it back after unhalt"
         }
-        Phase::BackingOut => "is still put back",
-        Phase::Held => "stays held, and does not go on by itself",
-        phase if phase.is_terminal() => "is over",
-        _ => "is committed: it only observes, and its cordon stays",
+        Phase::BackingOut => "continues to roll back",
+        Phase::Held => "stays Held and does not resume by itself",
+        phase if phase.is_terminal() => "has finished",
+        _ => "already committed; maint only observes, and the node stays cordoned",
     }
 }
 
@@ -165,11 +166,11 @@ mod tests {
         let halt = HaltDocument { by: "anna".into(), reason: "disk".into(), since, until: None };
         let records = [record("a", "Pending"), record("b", "Draining"), record("c", "Returning"), record("d", "Held")];
         let expected = "\
-halted until `maint unhalt`: nothing starts, no pod is evicted, no reboot is released
+halted until `maint unhalt`: no runs start, no pods are evicted and no reboots are granted
   a (Pending): does not start
-  b (Draining): its node stays as it is, cordoned; `maint cancel` puts it back after unhalt
-  c (Returning): is committed: it only observes, and its cordon stays
-  d (Held): stays held, and does not go on by itself
+  b (Draining): paused, and the node stays cordoned; `maint cancel` rolls it back after unhalt
+  c (Returning): already committed; maint only observes, and the node stays cordoned
+  d (Held): stays Held and does not resume by itself
 ";
         assert_eq!(describe_halt(&halt, Some(&records)), expected);
         let until = HaltDocument { until: Some(since), ..halt };

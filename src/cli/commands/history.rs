@@ -1,4 +1,4 @@
-//! `maint history`: the last records, newest first.
+//! `maint history`: lists recent runs, newest first.
 
 use clap::Args;
 
@@ -8,19 +8,19 @@ use crate::cli::{Common, Exit, Output, output, terminal};
 /// Arguments of `history`.
 #[derive(Debug, Args)]
 pub struct History {
-    /// Records of this node only; it need not exist any more
+    /// Show only the runs of this node, which may have been deleted
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
-    /// Records shown
+    /// Maximum number of runs to show
     #[arg(long, value_name = "COUNT", default_value_t = 20)]
     limit: usize,
 }
 
 impl History {
-    /// Runs it: 0, 4 if a record was left out.
+    /// Runs the subcommand. Exits with 4 if a malformed Maintenance was skipped.
     ///
     /// # Errors
-    /// If the records cannot be read.
+    /// If the Maintenances cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let (records, malformed) = session.all().await?;

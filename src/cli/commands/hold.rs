@@ -1,4 +1,4 @@
-//! `maint hold NODE` and `release NODE`: nothing of ours touches a node.
+//! `maint hold NODE` and `maint release NODE`: exclude a node from maintenance, and include it again.
 
 use std::fmt::Write as _;
 
@@ -16,12 +16,13 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 /// Arguments of `hold`.
 #[derive(Debug, Args)]
 pub struct Hold {
-    /// The node
+    /// Name of the node
     node: String,
-    /// Why, for those who find it
+    /// Reason for the hold, shown to other users
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// When it ends by itself: a time such as 2026-12-05T08:00:00Z or a duration such as 2d; else until `maint release`
+    /// When the hold expires: a time such as 2026-12-05T08:00:00Z or a duration such as 2d [default: until `maint
+    /// release`]
     #[arg(long, value_name = "WHEN")]
     until: Option<Until>,
     #[command(flatten)]
@@ -31,19 +32,19 @@ pub struct Hold {
 /// Arguments of `release`.
 #[derive(Debug, Args)]
 pub struct Release {
-    /// The node
+    /// Name of the node
     node: String,
 }
 
 impl Hold {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no such node, the end is over already, or the API server does not take it.
+    /// If the node does not exist, `--until` is in the past, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         if self.reason.trim().is_empty() {
-            return Err(Failure::usage("--reason is empty: say why, for whoever finds it").into());
+            return Err(Failure::usage("--reason must not be empty").into());
         }
         let session = Session::open(common).await?;
         let until = self.until.map(|until| until.instant(session.now())).transpose().map_err(Failure::usage)?;
@@ -51,7 +52,7 @@ impl Hold {
         let hold = HoldDocument { by, reason: self.reason.clone(), until };
         write(&session, &self.node, Some(&hold)).await?;
         if let Some(Ok(old)) = current_hold(&node) {
-            terminal::stderr(&format!("it replaces the hold of {}: {}\n", old.by, old.reason))?;
+            terminal::stderr(&format!("replaced the hold set by {}: {}\n", old.by, old.reason))?;
         }
         let records = session.active_of(&self.node).await;
         match common.output {
@@ -62,17 +63,17 @@ impl Hold {
             }))?,
         }
         if let Err(error) = records {
-            terminal::stderr(&format!("on hold; which runs that stops could not be read: {error}\n"))?;
+            terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
         }
         Ok(Exit::Success)
     }
 }
 
 impl Release {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no such node, or the API server does not take it.
+    /// If the node does not exist, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let node = session.node(&self.node).await?;
@@ -81,10 +82,10 @@ impl Release {
         let (was, text) = match current_hold(&node) {
             None => (None, format!("{name} was not on hold\n")),
             Some(Ok(hold)) => {
-                let text = format!("{name} is released; it was held by {}: {}\n", hold.by, hold.reason);
+                let text = format!("released {name}; removed the hold set by {}: {}\n", hold.by, hold.reason);
                 (Some(hold), text)
             }
-            Some(Err(())) => (None, format!("{name} is released; its hold could not be read, and is gone\n")),
+            Some(Err(())) => (None, format!("released {name}; removed an unreadable hold\n")),
         };
         match common.output {
             Output::Text => terminal::stdout(&text)?,
@@ -93,7 +94,7 @@ impl Release {
             }))?,
         }
         if node.is_cordoned() {
-            terminal::stderr(&format!("{name} is cordoned; maint status says by whom\n"))?;
+            terminal::stderr(&format!("{name} is still cordoned; `maint status` shows who cordoned it\n"))?;
         }
         Ok(Exit::Success)
     }
@@ -102,36 +103,38 @@ impl Release {
 async fn write(session: &Session, node: &str, hold: Option<&HoldDocument>) -> anyhow::Result<()> {
     let document = hold.map(serde_json::to_value).transpose()?;
     session.requests.hold(node, document.as_ref()).await.map_err(|error| match error {
-        WriteError::NotFound(_) => conflict(format!("node {node} is gone")),
+        WriteError::NotFound(_) => conflict(format!("node {node} no longer exists")),
         error => explain(error, Permission::HOLD),
     })
 }
 
-/// The hold on a node: none, one that can be read, or one that cannot.
+/// The node's hold, if any. `Err` if it cannot be parsed.
 fn current_hold(node: &Node) -> Option<Result<HoldDocument, ()>> {
     let text = node.metadata.annotations.get(names::ANNOTATION_HOLD)?;
     Some(HoldDocument::parse(text).map_err(|_| ()))
 }
 
-/// What waits now.
+/// Describes the hold and its effect on each unfinished run.
 fn describe_hold(node: &str, hold: &HoldDocument, records: Option<&[Maintenance]>) -> String {
     let end = hold.until.map_or_else(|| format!("until `maint release {node}`"), |until| format!("until {until}"));
-    let mut text = format!("{node} is on hold {end}: no run of it starts, and its cordon is left alone\n");
+    let mut text = format!("{node} is on hold {end}: maint starts no runs on it and does not change its cordon\n");
     for record in records.into_iter().flatten() {
         let _ = writeln!(text, "  {}: {}", name_and_phase(record), hold_effect(record.phase()));
     }
     text
 }
 
-/// What a hold means to a run in this phase.
+/// The effect of a hold on a run in this phase.
 const fn hold_effect(phase: Phase) -> &'static str {
     match phase {
         Phase::Pending => "does not start",
-        phase if is_before_commit(phase) => "backs out and ends Cancelled; the cordon is left to you",
-        Phase::BackingOut => "is put back",
-        Phase::Settling => "the cordon is off already; it only observes",
-        phase if phase.is_terminal() => "is over",
-        _ => "is committed: the node is proven, then the run is Held and the cordon stays until the release",
+        phase if is_before_commit(phase) => {
+            "backs out and ends Cancelled; the node stays cordoned until you uncordon it"
+        }
+        Phase::BackingOut => "continues to roll back",
+        Phase::Settling => "already uncordoned; maint only observes",
+        phase if phase.is_terminal() => "has finished",
+        _ => "already committed; after verification the run is Held, and the node stays cordoned until released",
     }
 }
 
@@ -145,8 +148,8 @@ mod tests {
         let rows = [
             ("Pending", "does not start"),
             ("Draining", "backs out and ends Cancelled"),
-            ("Returning", "is committed: the node is proven, then the run is Held"),
-            ("Settling", "the cordon is off already"),
+            ("Returning", "already committed; after verification the run is Held"),
+            ("Settling", "already uncordoned"),
         ];
         let hold = HoldDocument { by: "anna".into(), reason: "disk".into(), until: None };
         for (phase, expected) in rows {

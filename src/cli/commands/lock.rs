@@ -1,4 +1,4 @@
-//! `maint lock show` and `maint lock release`: kured's lock, and taking somebody out of it.
+//! `maint lock show` and `maint lock release`: inspect kured's lock and remove a holder from it.
 
 use std::collections::BTreeSet;
 
@@ -27,18 +27,18 @@ Examples:
 /// Shown below `maint lock release --help`.
 const RELEASE_HELP: &str = "\
 Examples:
-  maint lock release --holder worker9           a node that is gone: kured never frees it by itself
-  maint lock release --holder worker1 --yes     a node that is there: be sure that it is not rebooting
-  maint lock release --garbage --yes            a value that kured cannot read, or not with its --concurrency
+  maint lock release --holder worker9           a deleted node, whose lock kured never releases
+  maint lock release --holder worker1 --yes     an existing node; make sure that it is not rebooting
+  maint lock release --garbage --yes            a value that kured cannot parse, or that does not fit its --concurrency
 
-Only the value that was read is replaced: if the lock changed meanwhile, nothing is written (exit 6).";
+If the lock changes between the read and the write, nothing is written (exit code 6).";
 
-/// kured's lock.
+/// Subcommands of `lock`.
 #[derive(Debug, Subcommand)]
 pub enum Lock {
-    /// Who holds kured's lock, and what kured does with it as it is. Changes nothing
+    /// Show who holds kured's lock and how kured treats it (read-only)
     Show(Show),
-    /// Take a holder out of kured's lock
+    /// Remove a holder from kured's lock
     Release(Release),
 }
 
@@ -54,25 +54,25 @@ pub struct Show {
 #[derive(Debug, Args)]
 #[command(after_help = RELEASE_HELP)]
 pub struct Release {
-    /// The holder, as `maint lock show` names it
+    /// Holder to remove, as shown by `maint lock show`
     #[arg(long, value_name = "NAME", required_unless_present = "garbage", conflicts_with = "garbage")]
     holder: Option<String>,
-    /// Take the whole value away: one that kured cannot read
+    /// Remove a lock value that kured cannot parse
     #[arg(long)]
     garbage: bool,
-    /// Which lock, where there are several
+    /// DaemonSet whose lock to change, if there are several
     #[arg(long, value_name = "NAMESPACE/NAME")]
     daemon_set: Option<String>,
-    /// Mean it; needed for everything but a node that is gone
+    /// Confirm the change (required unless the holder is a deleted node)
     #[arg(long)]
     yes: bool,
 }
 
 impl Lock {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If the lock cannot be read, or not be changed as asked for.
+    /// If the lock cannot be read or changed.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         match self {
             Self::Show(show) => show.run(common).await,
@@ -108,7 +108,7 @@ impl Release {
         self.run_in(&session, common).await
     }
 
-    /// Runs it on a connected cluster.
+    /// Runs the subcommand in an existing session.
     ///
     /// # Errors
     /// See [`Lock::run`].
@@ -119,8 +119,8 @@ impl Release {
         let change = release(&location, target, &nodes(&facts)?, &records(&facts)?).map_err(refused)?;
         if change.needs_yes && !self.yes {
             let text = format!(
-                "{} of {} would be replaced:\n  before: {}\n  after:  {}\nsay --yes if you are sure that no node is draining or \
-                 rebooting by it",
+                "{} of {} would be replaced:\n  before: {}\n  after:  {}\nuse --yes to confirm that no node is \
+                 draining or rebooting under this lock",
                 location.key,
                 location.object(),
                 change.before,
@@ -137,7 +137,7 @@ impl Release {
             after,
         };
         session.requests.release_kured_lock(&lock).await.map_err(|error| match error {
-            WriteError::NotFound(_) => conflict(format!("{} is gone", location.object())),
+            WriteError::NotFound(_) => conflict(format!("{} no longer exists", location.object())),
             error => explain(error, Permission::LOCK),
         })?;
         let after = display_value(lock.after.as_deref());
@@ -153,14 +153,14 @@ impl Release {
         Ok(Exit::Success)
     }
 
-    /// The lock that is meant: the named one, the only one, or the only one that has this holder.
+    /// Selects the lock named by `--daemon-set`, the only lock, or the only one with this holder.
     fn select_lock(&self, mut locations: Vec<LockLocation>) -> Result<LockLocation, Failure> {
         let name = |location: &LockLocation| format!("{}/{}", location.namespace, location.name);
         if let Some(expected) = &self.daemon_set {
             let known: Vec<String> = locations.iter().map(name).collect();
             locations.retain(|location| name(location) == *expected);
             let unknown =
-                || Failure::usage(format!("no lock on DaemonSet {expected}; there are: {}", known.join(", ")));
+                || Failure::usage(format!("no lock on DaemonSet {expected}; available: {}", known.join(", ")));
             return locations.into_iter().next().ok_or_else(unknown);
         }
         if let (Some(holder), true) = (&self.holder, locations.len() > 1) {
@@ -173,11 +173,10 @@ impl Release {
         let all: Vec<String> = locations.iter().map(name).collect();
         match (locations.pop(), locations.is_empty()) {
             (Some(only), true) => Ok(only),
-            (None, _) => Err(Failure::usage("kured is not installed, and left no lock behind")),
-            (Some(_), false) => Err(Failure::usage(format!(
-                "there are several locks: say which with --daemon-set, one of {}",
-                all.join(", ")
-            ))),
+            (None, _) => Err(Failure::usage("kured is not installed, and no lock was found")),
+            (Some(_), false) => {
+                Err(Failure::usage(format!("found several locks; select one with --daemon-set: {}", all.join(", "))))
+            }
         }
     }
 }
@@ -204,12 +203,12 @@ fn lock_locations(facts: &Facts) -> anyhow::Result<Vec<LockLocation>> {
         LockLocations::Found(locations) => Ok(locations),
         LockLocations::NotInstalled => Ok(Vec::new()),
         LockLocations::Unreadable(why) => {
-            Err(unknown(format!("where kured's lock is, is not known: {why}\n  what helps: `maint doctor`")))
+            Err(unknown(format!("cannot locate kured's lock: {why}\n  hint: maint doctor")))
         }
     }
 }
 
-/// The names of all nodes; one that cannot be understood exists all the same.
+/// The names of all nodes, including malformed ones.
 fn nodes(facts: &Facts) -> anyhow::Result<BTreeSet<&str>> {
     match &facts.nodes {
         Observation::Known { value, .. } => Ok(value
@@ -219,27 +218,25 @@ fn nodes(facts: &Facts) -> anyhow::Result<BTreeSet<&str>> {
                 Item::Malformed(bad) => bad.object.strip_prefix("Node "),
             })
             .collect()),
-        Observation::Failed { kind, detail, .. } => {
-            Err(unknown(format!("cannot tell which nodes there are ({kind}): {detail}")))
-        }
-        _ => Err(unknown("cannot tell which nodes there are".to_owned())),
+        Observation::Failed { kind, detail, .. } => Err(unknown(format!("cannot list nodes ({kind}): {detail}"))),
+        _ => Err(unknown("cannot list nodes".to_owned())),
     }
 }
 
-/// The records. Without their CRD there are none; one that cannot be understood may be in flight.
+/// The Maintenances, or none if the CRD is missing. A malformed one is an error, because it may be in progress.
 fn records(facts: &Facts) -> anyhow::Result<Vec<&Maintenance>> {
     match &facts.maintenances {
         Observation::Known { value, .. } => value
             .iter()
             .map(|item| match item {
                 Item::Good(record) => Ok(record),
-                Item::Malformed(bad) => Err(unknown(format!("whether a run holds the lock is not known: {bad}"))),
+                Item::Malformed(bad) => Err(unknown(format!("cannot determine whether a run holds the lock: {bad}"))),
             })
             .collect(),
         Observation::Absent { .. } => Ok(Vec::new()),
         Observation::Failed { kind, detail, .. } => {
-            Err(unknown(format!("whether a run holds the lock is not known ({kind}): {detail}")))
+            Err(unknown(format!("cannot determine whether a run holds the lock ({kind}): {detail}")))
         }
-        Observation::NotAsked => Err(unknown("whether a run holds the lock is not known".to_owned())),
+        Observation::NotAsked => Err(unknown("cannot determine whether a run holds the lock".to_owned())),
     }
 }

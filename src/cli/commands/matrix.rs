@@ -1,4 +1,4 @@
-//! `maint matrix`: asks every API server for every kubelet, by a fresh connection, and says which path is broken.
+//! `maint matrix`: probes every kubelet through every API server over a new connection and reports broken paths.
 
 use std::time::Duration;
 
@@ -21,46 +21,46 @@ use crate::cli::{Common, Exit, Output, terminal, time};
 /// Shown below `maint matrix --help`.
 pub const HELP: &str = "\
 Examples:
-  maint matrix                          one sweep over every pair
-  maint matrix --sweeps 3               three in a row: right after a boot tunnels come and go
-  maint matrix --node worker2           only what has an end on worker2: its column, and its row if it is a server
-  maint matrix --watch                  until Ctrl-C; prints when something changed
+  maint matrix                          probe every path once
+  maint matrix --sweeps 3               probe three times, because tunnels can flap right after a boot
+  maint matrix --node worker2           probe only the paths to and from worker2
+  maint matrix --watch                  probe until Ctrl-C and print changes
   maint matrix -o json | jq '.cells[] | select(.verdict != \"green\")'
 
-It ends with 0 if every pair is whole, 3 if one is broken or an API server is not ready (also if it was so in one sweep
-of several), 4 if something could not be judged and nothing is broken. --watch ends as its last sweep says; with -o json
-it prints one document a line.
+Exits with 0 if every path is reachable, 3 if a path is broken or an API server is not ready in any sweep, and 4 if
+nothing is broken but something could not be checked. With --watch, the last sweep sets the exit code, and -o json
+prints one document per line.
 
-With [matrix] probe = \"pod-log\" it waits for that probe's period, 95 s or more, before each sweep.";
+With [matrix] probe = \"pod-log\", maint waits for the probe's period (at least 95s) before each sweep.";
 
-/// Sweeps at most: with more, watch.
+/// The limit of `--sweeps`. Use `--watch` for more.
 const MAX_SWEEPS: u64 = 100;
-/// Earlier sweeps in which a watch looks for pairs that come and go.
+/// How many past sweeps `--watch` keeps to detect flapping paths.
 const WATCHED_SWEEPS: usize = 20;
 
 /// Arguments of `matrix`.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct Matrix {
-    /// Sweep so many times; a pair that was broken in one of them counts as broken
+    /// Number of sweeps; a path that fails in any of them counts as broken
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=MAX_SWEEPS))]
     sweeps: u64,
-    /// Sweep again and again until Ctrl-C, and print when something changed
+    /// Sweep until Ctrl-C and print changes
     #[arg(long, conflicts_with = "sweeps")]
     watch: bool,
-    /// Time between two sweeps, such as 30s; else run.sweep_interval_seconds
+    /// Interval between sweeps, such as 30s [default: run.sweep_interval_seconds]
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
     every: Option<SignedDuration>,
-    /// Only the pairs that have an end on this node: its column, and its row if an API server runs there
+    /// Probe only the paths to this node, and from it if it runs an API server
     #[arg(long, value_name = "NODE")]
     node: Option<String>,
 }
 
 impl Matrix {
-    /// Runs the verb.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If the cluster cannot be asked at all, or there is no such node.
+    /// If the cluster is unreachable or the node does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let live = Live::connect(&common.access(), &settings).await?;
@@ -68,7 +68,7 @@ impl Matrix {
             Some(every) => every.unsigned_abs(),
             None => Duration::from_secs(settings.run.sweep_interval_seconds.max(1).unsigned_abs()),
         };
-        // Sooner it would only repeat its answers.
+        // Sweeping faster than the probe period would only repeat cached results.
         let every = every.max(settings.matrix.period());
         let sweeper = Sweeper { args: self, live: &live, settings: &settings, common, every };
         if self.watch {
@@ -92,7 +92,7 @@ impl Sweeper<'_> {
         let sources = [SourceId::ApiServers, SourceId::Matrix].into_iter().collect();
         let target = self.args.node.clone();
         let facts = self.live.facts(&Wanted { sources, target, all_paths: false }).await;
-        // A name that no node has is a mistake, and not a matrix without a broken pair.
+        // Reject an unknown node name instead of reporting a matrix without broken paths.
         targets(&facts, self.args.node.as_deref())?;
         Ok(facts)
     }
@@ -111,7 +111,7 @@ impl Sweeper<'_> {
         MatrixReport::new(&sweeps, self.live.source(), self.live.now())
     }
 
-    /// A sweep; none if somebody interrupts it.
+    /// Runs one sweep. Returns `None` if interrupted.
     async fn sweep_or_interrupt(&self, interrupts: &mut Interrupts) -> anyhow::Result<Option<Facts>> {
         tokio::select! {
             biased;
@@ -120,7 +120,7 @@ impl Sweeper<'_> {
         }
     }
 
-    /// So many sweeps, and one answer over all of them. An interrupt ends the sweeping, and what was asked is told.
+    /// Runs `--sweeps` sweeps and prints one combined report. After an interrupt, reports the completed sweeps.
     async fn run_sweeps(&self, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
         let (mut earlier, mut past): (Vec<Sweep>, Vec<EarlierSweep>) = (Vec::new(), Vec::new());
         let Some(mut facts) = self.sweep_or_interrupt(&mut interrupts).await? else { return Ok(Exit::Interrupted) };
@@ -141,11 +141,11 @@ impl Sweeper<'_> {
         let report = self.report(&facts, &earlier).with_earlier_sweeps(&past);
         self.print(&report)?;
         let exit = exit_of(&report);
-        // Fewer sweeps than were asked for prove less: what is broken is broken all the same.
+        // An incomplete series cannot pass, but a broken path still counts.
         Ok(if interrupted && exit != Exit::Blocked { Exit::Interrupted } else { exit })
     }
 
-    /// Sweeps until somebody interrupts, and ends as the last sweep says.
+    /// Sweeps until interrupted. The last sweep sets the exit code.
     async fn watch(&self, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
         let mut before: Option<MatrixReport> = None;
         let mut earlier: Vec<Sweep> = Vec::new();
@@ -165,7 +165,7 @@ impl Sweeper<'_> {
         Ok(before.as_ref().map_or(Exit::Interrupted, exit_of))
     }
 
-    /// Waits until the next sweep is due; true if somebody interrupts.
+    /// Waits until the next sweep is due. Returns true if interrupted.
     async fn pause(&self, interrupts: &mut Interrupts) -> bool {
         tokio::select! {
             biased;
@@ -174,7 +174,7 @@ impl Sweeper<'_> {
         }
     }
 
-    /// One sweep of a watch.
+    /// Prints one sweep of `--watch`.
     fn print_changes(&self, report: &MatrixReport, changed: Vec<String>) -> anyhow::Result<()> {
         if self.common.output == Output::Json {
             return Ok(terminal::stdout(&format!("{}\n", serde_json::to_string(report)?))?);
@@ -207,10 +207,10 @@ fn exit_of(report: &MatrixReport) -> Exit {
     }
 }
 
-/// What a sweep said, for the talk between two.
+/// A one-line summary of a sweep, for progress output.
 fn summary(facts: &Facts) -> String {
     use maint_core::matrix::CellVerdict;
-    let Some(sweep) = facts.matrix.known() else { return "not known".to_owned() };
+    let Some(sweep) = facts.matrix.known() else { return "unknown".to_owned() };
     let reachable = sweep.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
-    format!("{reachable} of {} pairs whole", sweep.cells.len())
+    format!("{reachable} of {} reachable", maint_core::text::count(sweep.cells.len(), "path"))
 }

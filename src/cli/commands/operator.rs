@@ -1,4 +1,4 @@
-//! `maint done`, `resume`, `cancel`: a person's word in a record, if it makes sense in its phase.
+//! `maint done`, `maint resume` and `maint cancel`: send an operator command to a run, if its phase allows it.
 
 use clap::Args;
 use maint_core::api::record::{Maintenance, OperatorCommand};
@@ -16,9 +16,9 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Arguments of `done`.
 #[derive(Debug, Args)]
 pub struct Done {
-    /// The record
+    /// Name of the run (its Maintenance object)
     name: String,
-    /// What was to be done failed
+    /// Report that the action failed
     #[arg(long)]
     failed: bool,
     #[command(flatten)]
@@ -28,12 +28,12 @@ pub struct Done {
 /// Arguments of `resume`.
 #[derive(Debug, Args)]
 pub struct Resume {
-    /// The record
+    /// Name of the run (its Maintenance object)
     name: String,
-    /// Go on as if green; it is recorded
+    /// Continue as if verification had passed; this is recorded
     #[arg(long)]
     accept: bool,
-    /// Watch it to its end
+    /// Watch the run until it ends
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
@@ -43,9 +43,9 @@ pub struct Resume {
 /// Arguments of `cancel`.
 #[derive(Debug, Args)]
 pub struct Cancel {
-    /// The record
+    /// Name of the run (its Maintenance object)
     name: String,
-    /// Of a held run, or after its action failed: uncordon the node unproven and end it
+    /// For a Held run or a failed action: uncordon the node without verification and end the run
     #[arg(long)]
     accept: bool,
     #[command(flatten)]
@@ -53,10 +53,10 @@ pub struct Cancel {
 }
 
 impl Done {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no such record, or nobody waits for this word.
+    /// If the run does not exist or is not waiting for `done`.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open(common).await?;
@@ -70,16 +70,16 @@ impl Done {
 }
 
 impl Resume {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no such record, or it is not held.
+    /// If the run does not exist or is not Held.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         self.run_in(&session, common, Interrupts::listen).await
     }
 
-    /// Runs it on a connected cluster.
+    /// Runs the subcommand in an existing session.
     pub async fn run_in(
         &self,
         session: &Session,
@@ -104,10 +104,10 @@ impl Resume {
 }
 
 impl Cancel {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no such record, or nothing can be called off.
+    /// If the run does not exist or cannot be cancelled.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open(common).await?;
@@ -122,10 +122,10 @@ impl Cancel {
 
 async fn send(session: &Session, name: &str, field: Field, command: &OperatorCommand) -> anyhow::Result<()> {
     session.requests.send_command(name, field, command, None).await.map_err(|error| match error {
-        WriteError::NotFound(_) => conflict(format!("the record {name} is gone")),
-        // The CRD lets it be said once: somebody was faster.
+        WriteError::NotFound(_) => conflict(format!("the Maintenance {name} was deleted")),
+        // The CRD allows the field to be set only once, and another client set it first.
         WriteError::Invalid(detail) => {
-            conflict(format!("it cannot be said: {detail}\n  what helps: maint show {name}"))
+            conflict(format!("the command was rejected: {detail}\n  hint: maint show {name}"))
         }
         error => explain(error, Permission::COMMAND),
     })
@@ -139,7 +139,7 @@ fn print_result(
     effect: &str,
 ) -> anyhow::Result<()> {
     match common.output {
-        Output::Text => Ok(terminal::stdout(&format!("{name}: {effect}\n  look: maint show {name}\n"))?),
+        Output::Text => Ok(terminal::stdout(&format!("{name}: {effect}\n  see: maint show {name}\n"))?),
         Output::Json => terminal::json(&json!({
             "apiVersion": names::OUTPUT_API_VERSION, "kind": "Said", "name": name, "field": field.as_str(), "word": command,
             "message": effect,
@@ -147,66 +147,76 @@ fn print_result(
     }
 }
 
-/// What follows from `done`, or why it makes no sense.
+/// Describes the effect of `done`, or why it is rejected.
 fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
     let spec = &record.spec;
     let phase = record.phase();
     if spec.action != Action::External {
-        return Err(format!("action `{}` says itself when it is over; nobody's `done` is needed", spec.action));
+        return Err(format!(
+            "action `{}` completes by itself; `maint done` is only for action `external`",
+            spec.action
+        ));
     }
     if let Some(command) = &spec.action_done {
         let how = if command.failed { " as failed" } else { "" };
-        return Err(format!("{} said so at {} already{how}; it can be said once", command.by, command.at));
+        return Err(format!(
+            "{} already reported the action at {}{how}; it can be reported only once",
+            command.by, command.at
+        ));
     }
     match phase {
-        Phase::Returning => Ok("heard; the node is proven once it is back"),
-        Phase::Held => Ok("heard; the node is proven if it is back"),
+        Phase::Returning => Ok("accepted; the node will be verified once it is back"),
+        Phase::Held => Ok("accepted; the node will be verified if it is back"),
         Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting => Err(format!(
-            "the run is {phase}: there was no GO yet, and nothing may have been done to the node. If something was: maint \
-             cancel, and look"
+            "the run is {phase}: the action has not been granted yet, so the node must not be touched. If it \
+             was, run `maint cancel` and check the node"
         )),
-        Phase::BackingOut => Err("the run is being put back: there is no GO any more".to_owned()),
+        Phase::BackingOut => Err("the run is rolling back: the action is no longer granted".to_owned()),
         Phase::Verifying | Phase::Uncordoning | Phase::Settling => {
-            Err(format!("the run is {phase}: the node is back already"))
+            Err(format!("the run is {phase}: the node is already back"))
         }
-        Phase::Succeeded | Phase::Failed | Phase::Cancelled => Err(format!("the run is over: {phase}")),
+        Phase::Succeeded | Phase::Failed | Phase::Cancelled => Err(format!("the run has finished: {phase}")),
     }
 }
 
-/// What follows from `resume`, or why it makes no sense.
+/// Describes the effect of `resume`, or why it is rejected.
 fn resume_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
     match record.phase() {
-        Phase::Held if accept => Ok("heard; it goes on as if green, and the record says so"),
+        Phase::Held if accept => Ok("accepted; the run continues as if verification had passed, and this is recorded"),
         Phase::Held if can_retry(record) => {
-            Ok("the action is retried when the gates pass, unless the node has rebooted")
+            Ok("accepted; the action is retried when the gates pass, unless the node has rebooted")
         }
-        Phase::Held => Ok("heard; it is verified again now and goes on when green"),
-        phase if phase.is_terminal() => Err(format!("the run is over: {phase}")),
-        phase => Err(format!("the run is {phase}: only a held one can be resumed")),
+        Phase::Held => Ok("accepted; the node is verified again, and the run continues if it passes"),
+        phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
+        phase => Err(format!("the run is {phase}: only a Held run can be resumed")),
     }
 }
 
-/// What follows from `cancel`, or why it makes no sense.
+/// Describes the effect of `cancel`, or why it is rejected.
 fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
     let phase = record.phase();
-    let only_held = format!("the run is {phase}: --accept is for held ones");
+    let only_held = format!("the run is {phase}: --accept applies only to a Held run or a failed action");
     match phase {
-        Phase::Held if accept => Ok("heard; the node is uncordoned unproven, and the record ends Cancelled"),
-        Phase::Held => Err(
-            "the run is Held: to call it off is to uncordon the node unproven; say --accept to mean it, or maint resume \
-             to verify again"
-                .to_owned(),
-        ),
-        phase if phase.is_terminal() => Err(format!("the run is over: {phase}")),
-        Phase::BackingOut => Err("everything is being put back already".to_owned()),
-        Phase::Uncordoning | Phase::Settling => {
-            Err(format!("the run is {phase}: the node is proven, and nothing is left to call off"))
+        Phase::Held if accept => {
+            Ok("accepted; the node is uncordoned without verification, and the run ends Cancelled")
         }
-        _ if accept && can_abort(record) => Ok("the run is aborted and the node is uncordoned, unless it has rebooted"),
+        Phase::Held => {
+            Err("the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or \
+             `maint resume` to verify again"
+                .to_owned())
+        }
+        phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
+        Phase::BackingOut => Err("the run is already rolling back".to_owned()),
+        Phase::Uncordoning | Phase::Settling => {
+            Err(format!("the run is {phase}: the node is verified, and nothing is left to cancel"))
+        }
+        _ if accept && can_abort(record) => {
+            Ok("accepted; the run is aborted and the node is uncordoned, unless it has rebooted")
+        }
         _ if accept => Err(only_held),
-        Phase::Pending => Ok("heard; it ends Cancelled, nothing was touched"),
-        phase if is_before_commit(phase) => Ok("heard; everything is put back, then it ends Cancelled"),
-        _ => Ok("heard, but it is committed: the node is proven all the same, and the record says so"),
+        Phase::Pending => Ok("accepted; the run ends Cancelled, and the node was not changed"),
+        phase if is_before_commit(phase) => Ok("accepted; the run rolls back and ends Cancelled"),
+        _ => Ok("recorded, but the run is already committed: the node will still be verified"),
     }
 }
 
@@ -222,7 +232,7 @@ mod tests {
         record
     }
 
-    /// `Err` begins so, or `Ok` is so.
+    /// Asserts that the result has the expected variant and message prefix.
     #[allow(clippy::needless_pass_by_value, reason = "a table of tests reads better without references")]
     fn check(row: &str, got: Result<&'static str, String>, expected: Result<&str, &str>) {
         let fits = match (&got, expected) {
@@ -230,12 +240,12 @@ mod tests {
             (Err(text), Err(prefix)) => text.starts_with(prefix),
             _ => false,
         };
-        assert!(fits, "{row}: {got:?}, wanted {expected:?}");
+        assert!(fits, "{row}: {got:?}, expected {expected:?}");
     }
 
     #[test]
     fn each_command_in_each_phase() {
-        // Phase; done; resume; resume --accept; cancel; cancel --accept: o for heard, x for refused.
+        // Columns: done, resume, resume --accept, cancel, cancel --accept. `o` is accepted, `x` is rejected.
         let rows = [
             ("Pending", "xxxox"),
             ("Cordoning", "xxxox"),
@@ -277,12 +287,28 @@ mod tests {
             failed: true,
             ..OperatorCommand::default()
         });
-        check("an action of ours", done_effect(&pod), Err("action `pod` says itself when it is over"));
-        check("said before", done_effect(&reported), Err("ben said so at 2026-11-30T01:00:00Z already as failed"));
-        check("too early", done_effect(&record("Draining")), Err("the run is Draining: there was no GO yet"));
-        check("held, without --accept", cancel_effect(&record("Held"), false), Err("the run is Held: to call it off"));
-        check("committed", cancel_effect(&record("Returning"), false), Ok("heard, but it is committed"));
-        check("before commit", cancel_effect(&record("Acting"), false), Ok("heard; everything is put back"));
-        check("not held", resume_effect(&record("Draining"), false), Err("the run is Draining: only a held one"));
+        check("action pod", done_effect(&pod), Err("action `pod` completes by itself"));
+        check(
+            "already reported",
+            done_effect(&reported),
+            Err("ben already reported the action at 2026-11-30T01:00:00Z as failed"),
+        );
+        check(
+            "too early",
+            done_effect(&record("Draining")),
+            Err("the run is Draining: the action has not been granted yet"),
+        );
+        check(
+            "held, without --accept",
+            cancel_effect(&record("Held"), false),
+            Err("the run is Held: cancelling uncordons"),
+        );
+        check(
+            "committed",
+            cancel_effect(&record("Returning"), false),
+            Ok("recorded, but the run is already committed"),
+        );
+        check("before commit", cancel_effect(&record("Acting"), false), Ok("accepted; the run rolls back"));
+        check("not held", resume_effect(&record("Draining"), false), Err("the run is Draining: only a Held run"));
     }
 }

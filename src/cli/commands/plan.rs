@@ -1,4 +1,4 @@
-//! `maint plan`: what would be done with a node, or which node comes next. Changes nothing.
+//! `maint plan`: shows what maint would do with a node, or which node is next. Read-only.
 
 use std::fmt::Write as _;
 
@@ -18,27 +18,28 @@ use crate::cli::{Common, Exit, Failure, Output, terminal, time};
 /// Shown below `maint plan --help`.
 const HELP: &str = "\
 Examples:
-  maint plan worker2                                 the whole plan: who acts, when, the drain, every step
-  maint plan worker2 --at 2026-12-05T01:00:00Z       as if it were that time for windows, halt and holds
-  maint plan                                         which node comes next
-  maint plan worker2 --from DUMP                     from a saved cluster
+  maint plan worker2                                 show the action, the timing, the drain and every step
+  maint plan worker2 --at 2026-12-05T01:00:00Z       evaluate windows, halts and holds at that time
+  maint plan                                         show which node is next
+  maint plan worker2 --from DUMP                     plan from a dump
 
-It ends as check does: 0 if a run could begin, 3 if something blocks it or its drain could never end, 4 if something
-could not be judged; of several nodes the worst of that.";
+Exits with 0 if a run could start, 3 if it is blocked or its drain could never finish, and 4 if something could not be
+evaluated. With several nodes, the worst result sets the exit code.";
 
 /// Arguments of `plan`.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct Plan {
-    /// The node; without it, the order in which nodes would be taken
+    /// Node to plan for; if omitted, show the order in which nodes would be maintained
     node: Option<String>,
-    /// Judge windows, halt and holds as if it were this time, such as 2026-01-31T23:59:59Z; the rest is as it is now
+    /// Evaluate windows, halts and holds at this time, such as 2026-01-31T23:59:59Z; everything else uses the current
+    /// state
     #[arg(long, value_name = "TIME", value_parser = time::parse_timestamp)]
     at: Option<Timestamp>,
-    /// Why the node is to be maintained; else as the record says that waits, else reboot
+    /// Kind of maintenance [default: the scope of the pending request, or reboot]
     #[arg(long, value_name = "NAME")]
     scope: Option<String>,
-    /// Plan as for a person who asks; else as for an unattended run, or as the record says that waits
+    /// Plan a manual run instead of the pending request or an unattended run
     #[arg(long)]
     manual: bool,
     #[command(flatten)]
@@ -46,10 +47,10 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is nothing to look at, or no such node or scope.
+    /// If the cluster or the dump cannot be read, or the node or scope does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         if let Some(scope) = &self.scope {
@@ -134,18 +135,19 @@ impl Plan {
     }
 }
 
-/// A record that waits has a scope that these settings do not know: the leader's are other ones.
+/// The error for a pending Maintenance whose scope is not in the local settings, which must differ from the leader's.
 fn unknown_pending_scope(unknown: &str) -> Failure {
     Failure::usage(format!(
-        "a record that waits: {unknown}\n  what helps: --config with the leader's configuration, or --scope NAME"
+        "invalid pending request: {unknown}\n  hint: pass the leader's configuration with --config, or use \
+         --scope NAME"
     ))
 }
 
-/// The node of the leader's pod. Not knowing it changes the order of wishes only, so nothing of it is an error.
+/// The node of the leader's pod. It affects only the order of requests, so failures are ignored.
 async fn leader(common: &Common, facts: &Facts) -> Option<String> {
     let session = Session::open(common).await.ok()?;
     let Observation::Known { value: lease, .. } = session.lease().await else { return None };
-    // The identity is the pod's name, `_` and a random end.
+    // The identity is the pod name, `_` and a random suffix.
     let (pod, _) = lease.holder.rsplit_once('_')?;
     facts.own_pods.good().find(|own| own.metadata.name == pod)?.node_name.clone()
 }

@@ -1,4 +1,4 @@
-//! `maint post-check`: after power-on, wait until the cluster is whole, prove it, name what is not. Changes nothing.
+//! `maint post-check`: waits for the cluster to become healthy after a power-on and reports what is not. Read-only.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,8 +9,7 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Next, PostCheck as Answer, PostCheckInput, Wait, examine, sources};
-use maint_core::report::length;
-use maint_core::text::sanitize;
+use maint_core::text::{duration, sanitize};
 use maint_engine::client::{ClientError, install_crypto_provider};
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::Wanted;
@@ -25,45 +24,43 @@ use crate::cli::{Common, Exit, Failure, Format, terminal, time};
 /// Shown below `maint post-check --help`.
 pub const HELP: &str = "\
 Examples:
-  maint post-check                               wait up to ten minutes, and say what is not whole
-  maint post-check --timeout 0s                  look once
-  maint post-check --nodes worker2,worker3       of the workers only these; control-plane nodes always
-  maint post-check -o markdown > post-check.md   for a ticket
-  maint post-check --from DUMP                   judge a saved cluster
+  maint post-check                               wait up to ten minutes, then report what is unhealthy
+  maint post-check --timeout 0s                  check once
+  maint post-check --nodes worker2,worker3       check only these workers and the control-plane nodes
+  maint post-check -o markdown > post-check.md   write a report for a ticket
+  maint post-check --from DUMP                   check a dump
 
-It looks at: nodes, API servers, etcd voters, every path from API servers to kubelets, DaemonSets, CoreDNS, Longhorn,
-attachments, databases, cordons with their owner, clocks. It needs a kubeconfig and no running service, tries the
-kubeconfig's server first and then every API server that it knows, tells on stderr what it waits for, and restarts,
-uncordons and writes nothing.
+Checks nodes, API servers, etcd voters, every path from an API server to a kubelet, DaemonSets, CoreDNS, Longhorn,
+volume attachments, databases, cordons and their owners, and clocks. It needs a kubeconfig but no running service, and
+falls back to the other known API servers if the kubeconfig's server is down. Progress goes to stderr. It never
+restarts, uncordons or writes anything.
 
-It ends with 0 if all is whole and stayed so, 3 if something is broken when the time is over, 4 if something could not be
-judged and nothing is broken, 7 if no API server answered, or it was not whole for long enough.";
+Exits with 0 if the cluster stayed healthy for the settle time, 3 if something is broken at the timeout, 4 if nothing is
+broken but something could not be checked, and 7 if no API server responded or the settle time was not reached.";
 
-/// Time between two looks.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// What it waits for is told again after so long, where it stays the same.
+/// How often an unchanged progress message is repeated.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
-/// How long it waits where nobody says.
 const DEFAULT_TIMEOUT: &str = "10m";
 
 /// Arguments of `post-check`.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct PostCheck {
-    /// Nodes that must be there and are judged, besides control-plane nodes; else all
+    /// Nodes to require and check in addition to the control-plane nodes [default: all nodes]
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// How long to wait at most, such as 10m; 0s looks once
+    /// Maximum time to wait, such as 10m; 0s checks once
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_duration_or_zero, conflicts_with = "from")]
     timeout: Duration,
-    /// How long it must be whole without a break; else run.settle_for_seconds
+    /// How long the cluster must stay healthy [default: run.settle_for_seconds]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration_or_zero, conflicts_with = "from")]
     settle: Option<Duration>,
     #[command(flatten)]
     input: Input,
 }
 
-/// A duration, or none at all.
+/// Parses a duration that may be zero.
 fn parse_duration_or_zero(text: &str) -> Result<Duration, String> {
     if matches!(text.trim(), "0" | "0s") {
         return Ok(Duration::ZERO);
@@ -72,10 +69,10 @@ fn parse_duration_or_zero(text: &str) -> Result<Duration, String> {
 }
 
 impl PostCheck {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no cluster or dump to look at, or no API server answers in time.
+    /// If the cluster or the dump cannot be read, or no API server responds in time.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         if !self.input.is_live() {
@@ -96,7 +93,7 @@ impl PostCheck {
         install_crypto_provider();
         let clock = Clock::real();
         let settle = self.settle.unwrap_or(Duration::from_secs(settings.run.settle_for_seconds.max(0).unsigned_abs()));
-        // Within its period a probe only repeats itself, which shows nothing to have stayed so.
+        // A probe repeats its cached result within its period, so add one period to get a second result.
         let settle = if settle.is_zero() { settle } else { settle + settings.matrix.period() };
         let known = settings.control_plane.api_servers.values().cloned().collect();
         let started = clock.instant();
@@ -125,14 +122,14 @@ impl PostCheck {
     }
 }
 
-/// The way to the cluster that answers.
+/// A working connection to the cluster.
 struct Connection {
     observer: LiveObserver,
-    /// An API server's own address; none is the kubeconfig's server.
+    /// The API server's own address, or `None` for the kubeconfig's server.
     address: Option<String>,
 }
 
-/// One look: what was seen, or why nobody answered.
+/// The result of one poll, or the errors if no API server responded.
 type PollResult = Result<Sample, Vec<String>>;
 
 struct Sample {
@@ -147,12 +144,12 @@ struct Watch<'a> {
     settings: Arc<Settings>,
     clock: Clock,
     started: Instant,
-    /// Addresses of API servers that are known: from the settings, and from the cluster once it answered.
+    /// The known API server addresses, from the settings and from earlier polls.
     known: Vec<String>,
     connection: Option<Connection>,
-    /// What was told last, and when.
+    /// The last progress message and when it was printed.
     last_progress: Option<(String, Duration)>,
-    /// The last look that was answered, and when it was.
+    /// The last successful poll and its time.
     last: Option<(Sample, Duration)>,
 }
 
@@ -191,7 +188,7 @@ impl Watch<'_> {
         self.clock.instant().duration_since(self.started)
     }
 
-    /// One look, through the way that answered last, or through any that answers.
+    /// Checks the cluster once, through the last working connection or a new one.
     async fn poll(&mut self) -> anyhow::Result<PollResult> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
@@ -205,7 +202,7 @@ impl Watch<'_> {
             observe_when_ready(&connection.observer, &self.clock, &Wanted { sources, target: None, all_paths: true })
                 .await;
         if let Some(reason) = Answer::connection_error(&facts) {
-            // The way is given up: the next look tries them all.
+            // Drop the connection, so that the next poll tries all addresses.
             let server = connection.address.unwrap_or_else(|| connection.observer.source());
             return Ok(Err(vec![format!("{server}: {reason}")]));
         }
@@ -219,7 +216,7 @@ impl Watch<'_> {
         let result = examine(&self.args.check_input(&facts, &self.settings, false, now));
         let name = match &connection.address {
             Some(address) => {
-                format!("API server {address}, since the server of {} does not answer", connection.observer.source())
+                format!("API server {address}, because the server of {} does not respond", connection.observer.source())
             }
             None => connection.observer.source(),
         };
@@ -227,7 +224,7 @@ impl Watch<'_> {
         Ok(Ok(Sample { result, origin: Origin { kind: "live", name, clock: ClockOrigin::Machine }, now }))
     }
 
-    /// The kubeconfig's server, else the first API server that is known and answers.
+    /// Connects to the kubeconfig's server, or else to the first known API server that responds.
     async fn connect(&self) -> anyhow::Result<Result<Connection, Vec<String>>> {
         let options = self.common.access();
         let mut reasons = Vec::new();
@@ -251,14 +248,13 @@ impl Watch<'_> {
         Ok(Err(reasons))
     }
 
-    /// Says on stderr what it waits for, when that changes, and now and then.
+    /// Prints what maint is waiting for when it changes, and periodically otherwise.
     fn print_progress(&mut self, poll: &PollResult, wait: &Wait, elapsed: Duration) -> std::io::Result<()> {
         let what = match poll {
-            Ok(sample) => sample
-                .result
-                .summary()
-                .unwrap_or_else(|| format!("nothing: all is whole, and must stay so for {} s", wait.settle.as_secs())),
-            Err(reasons) => format!("an API server that answers: {}", reasons.join("; ")),
+            Ok(sample) => sample.result.summary().unwrap_or_else(|| {
+                format!("the cluster to stay healthy for {}", maint_core::text::duration(wait.settle.as_secs()))
+            }),
+            Err(reasons) => format!("an API server to respond: {}", reasons.join("; ")),
         };
         let again = self
             .last_progress
@@ -266,13 +262,13 @@ impl Watch<'_> {
             .is_none_or(|(last, at)| *last != what || elapsed.saturating_sub(*at) >= PROGRESS_INTERVAL);
         if again {
             let seconds = i64::try_from(elapsed.as_secs()).unwrap_or(i64::MAX);
-            terminal::stderr(&format!("{} waits for {}\n", length(seconds), sanitize(&what)))?;
+            terminal::stderr(&format!("{} waiting for {}\n", duration(seconds), sanitize(&what)))?;
             self.last_progress = Some((what, elapsed));
         }
         Ok(())
     }
 
-    /// The answer of the last look.
+    /// Prints the report of the last poll and returns the exit code.
     fn conclude(&mut self, wait: &Wait, settled: bool) -> anyhow::Result<Exit> {
         let Some(report) = self.report(wait, settled) else { return Ok(Exit::TimedOut) };
         print(&report, self.common)?;
@@ -294,23 +290,24 @@ impl Watch<'_> {
     }
 
     fn interrupted(&mut self, wait: &Wait) -> anyhow::Result<Exit> {
-        terminal::stderr("interrupted; the last look follows, where there was one\n")?;
+        terminal::stderr("interrupted; showing the last result, if any\n")?;
         if let Some(report) = self.report(wait, false) {
             print(&report, self.common)?;
         }
         Ok(Exit::Interrupted)
     }
 
-    /// The time is over, and the last look was not answered.
+    /// The error for a timeout at which no API server responds.
     fn no_api_server(&self, reasons: &[String]) -> Failure {
         let before = self.last.as_ref().map_or_else(String::new, |(sample, at)| {
             let ago = self.elapsed().saturating_sub(*at).as_secs();
-            let what = sample.result.summary().unwrap_or_else(|| "all was whole".to_owned());
-            format!("; the last answer was {ago} s ago: {what}")
+            let what = sample.result.summary().unwrap_or_else(|| "the cluster was healthy".to_owned());
+            format!("; the last response was {} ago: {what}", maint_core::text::duration(ago))
         });
         let text = format!(
-            "no API server answers ({} s): {}{before}\n  what helps: look at k3s or the kube-apiserver on a control-plane node; other addresses to try go into [control_plane] api_servers",
-            self.elapsed().as_secs(),
+            "no API server responds after {}: {}{before}\n  hint: check k3s or kube-apiserver on a control-plane node; \
+             list other addresses to try in [control_plane] api_servers",
+            maint_core::text::duration(self.elapsed().as_secs()),
             reasons.join("; "),
         );
         Failure { exit: Exit::TimedOut, text }

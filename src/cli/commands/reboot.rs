@@ -1,4 +1,4 @@
-//! `maint reboot NODE`: asks for a reboot and watches it to its proof. The leader does the work.
+//! `maint reboot NODE`: requests a reboot and watches it until the node is verified. The leader does the work.
 
 use clap::Args;
 use maint_core::api::Action;
@@ -18,36 +18,36 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 pub struct Reboot {
     #[command(flatten)]
     ask: RequestArgs,
-    /// Who makes the node go down: kured, pod, or external (you do, and say `maint done`); else kured where it asks maint
-    /// first, else pod where it is enabled
+    /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: kured if
+    /// it queries maint, otherwise pod if enabled]
     #[arg(long, value_name = "NAME")]
     action: Option<Action>,
-    /// Why: a scope that reboots
+    /// Kind of maintenance; must be a scope that reboots
     #[arg(long, value_name = "NAME", default_value = Scope::DEFAULT)]
     scope: String,
-    /// Do not watch: print the record's name and leave
+    /// Print the name of the run and exit without watching it
     #[arg(long)]
     detach: bool,
 }
 
 impl Reboot {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// See [`Ask`].
+    /// See [`RequestArgs`].
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (spec, scope) = self.build_spec(&common.settings()?)?;
         let session = Session::open(common).await?;
         self.run_in(&session, common, spec, &scope, Interrupts::listen).await
     }
 
-    /// What is asked for, and its scope. Who acts is left open where nobody was named.
+    /// Builds the spec and resolves its scope. The action stays empty without `--action`.
     pub fn build_spec(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = self.scope(settings)?;
         Ok((self.ask.build_spec(settings, &scope, self.action, false)?, scope))
     }
 
-    /// Runs it on a connected cluster.
+    /// Runs the subcommand in an existing session.
     pub async fn run_in(
         &self,
         session: &Session,
@@ -60,7 +60,7 @@ impl Reboot {
         let action = choose_action(session, self.action, &node, &pending).await?;
         spec.action = action.into();
         self.ask.confirm_request(&spec, scope, &pending)?;
-        // Not before: at the question Ctrl-C ends everything.
+        // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         let by = spec.requested_by.clone();
         let record = self.ask.create(session, &spec, &node, &pending).await?;
@@ -70,23 +70,21 @@ impl Reboot {
                 Output::Text => terminal::stdout(&format!("{name}\n"))?,
                 Output::Json => terminal::json(&RunDocument::new(&record, session.now()))?,
             }
-            terminal::stderr(&format!("asked for; look: maint show {name}; call it off: maint cancel {name}\n"))?;
+            terminal::stderr(&format!("requested; see: maint show {name}; cancel: maint cancel {name}\n"))?;
             return Ok(Exit::Success);
         }
-        terminal::stderr(&format!("{name} is asked for; watching it to its end (Ctrl-C ends the watching only)\n"))?;
+        terminal::stderr(&format!("requested {name}; watching until it ends (Ctrl-C only stops watching)\n"))?;
         let ended = Watcher::for_new(session, &record, interrupts).watch(None).await?;
         conclude(session, common, &name, &by, ended).await
     }
 
-    /// The scope, which must reboot.
+    /// Resolves the scope and checks that it reboots.
     fn scope(&self, settings: &Settings) -> Result<Scope, Failure> {
         let scope = Scope::find(settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         if scope.reboots {
             return Ok(scope);
         }
         let name = &scope.name;
-        Err(Failure::usage(format!(
-            "scope `{name}` does not reboot\n  what helps: maint run NODE --scope {name} -- COMMAND"
-        )))
+        Err(Failure::usage(format!("scope `{name}` does not reboot\n  hint: maint run NODE --scope {name} -- COMMAND")))
     }
 }

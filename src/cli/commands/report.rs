@@ -1,4 +1,4 @@
-//! `maint report [NAME]`: what came of a window, of the service's post-check, or of its sweep.
+//! `maint report [NAME]`: shows the report of a window, or of the service's post-check or sweep.
 
 use clap::Args;
 use maint_core::api::record::MaintenanceReport;
@@ -10,15 +10,15 @@ use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, war
 use crate::cli::output::{ReportDocument, report_text};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
-/// Names that an error spells out.
 const MAX_NAMES_IN_ERROR: usize = 10;
 
 /// Arguments of `report`.
 #[derive(Debug, Args)]
 pub struct Report {
-    /// The report, or `post-check` or `sweep` for the latest of that kind; without a name the latest of a window
+    /// Name of the report, or `post-check` or `sweep` for the latest of that kind [default: the latest window report]
     name: Option<String>,
-    /// Let runs start although this post-check is not clear, until something else comes back; every gate is still asked
+    /// Allow runs to start although this post-check has not passed, until the next post-check starts; all gates still
+    /// apply
     #[arg(long, value_name = "WHY", requires = "name")]
     accept: Option<String>,
     #[command(flatten)]
@@ -26,16 +26,17 @@ pub struct Report {
 }
 
 impl Report {
-    /// Runs it: 0, 3 if something is broken, 5 if a run needs a person, 4 if there is no verdict that can be understood.
+    /// Runs the subcommand. Exits with 3 if something is broken, 4 if the verdict is unknown, and 5 if a run needs
+    /// manual intervention.
     ///
     /// # Errors
-    /// If there is no such report, or they cannot be read.
+    /// If the report does not exist or the reports cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let (reports, malformed) = session.reports().await?;
         warn_skipped(&malformed)?;
         let mut report = match self.choose(reports) {
-            // The one that is meant may be among those.
+            // The requested report may be one of the malformed ones.
             Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
             chosen => chosen?,
         };
@@ -49,7 +50,7 @@ impl Report {
         if self.accept.is_some() {
             return Ok(Exit::Success);
         }
-        // A newer one may be among those that cannot be understood.
+        // One of the malformed reports may be newer.
         let is_sure = malformed.is_empty() || self.name == report.metadata.name;
         if is_monitor_report(&report) {
             let verdict = verdict_of(&report).filter(|verdict| is_sure || *verdict != Verdict::Clear);
@@ -58,13 +59,13 @@ impl Report {
         Ok(match report.status.as_ref().map(|status| status.verdict.parse()) {
             Some(Ok(WindowVerdict::Attention)) => Exit::NeedsAttention,
             Some(Ok(_)) if is_sure => Exit::Success,
-            // Not made yet, or a verdict that this version does not know.
+            // The report has no status yet, or this version does not know its verdict.
             Some(_) | None => Exit::Unknown,
         })
     }
 
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
-        // One that is open is the latest, whatever the clocks said.
+        // An unresolved report counts as the latest, regardless of timestamps.
         let is_open =
             |report: &MaintenanceReport| is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
         reports.sort_by_key(|report| (is_open(report), report.metadata.creation_timestamp.as_ref().map(|time| time.0)));
@@ -75,12 +76,13 @@ impl Report {
             None => report.spec.window.is_some(),
         };
         reports.into_iter().rfind(wanted).ok_or_else(|| match &self.name {
-            Some(wanted) if newest.is_empty() => Failure::usage(format!("there is no report {wanted}, nor any other")),
-            Some(wanted) => {
-                Failure::usage(format!("there is no report {wanted}; the newest are {}", newest.join(", ")))
+            Some(wanted) if newest.is_empty() => {
+                Failure::usage(format!("report {wanted} not found; there are no reports"))
             }
+            Some(wanted) => Failure::usage(format!("report {wanted} not found; the newest are {}", newest.join(", "))),
             None => Failure::usage(
-                "there is no report yet\n  what helps: one is made at the end of each window; maint windows shows when",
+                "there are no window reports yet\n  hint: maint creates one at the end of each window; see \
+                 `maint windows`",
             ),
         })
     }
@@ -94,15 +96,17 @@ async fn accept(
 ) -> anyhow::Result<MaintenanceReport> {
     let name = report.metadata.name.as_deref().unwrap_or_default();
     if reason.trim().is_empty() {
-        return Err(Failure::usage("--accept is empty: say why, for whoever finds it").into());
+        return Err(Failure::usage("--accept needs a reason").into());
     }
     if report.spec.kind != ReportKind::PostCheck.as_str() || verdict_of(report) == Some(Verdict::Clear) {
-        return Err(conflict(format!("{name} stops no run: there is nothing to accept")));
+        return Err(conflict(format!("{name} does not block any run, so there is nothing to accept")));
     }
     let accepted = Acceptance { by, at: Time::from(session.now()), reason: reason.to_owned(), round: report.round() };
     let written = session.requests.accept(name, &accepted).await.map_err(|error| explain(error, Permission::ACCEPT))?;
     if acceptance(&written).is_none() {
-        return Err(conflict(format!("{name} began anew meanwhile, and is not accepted: look at maint report {name}")));
+        return Err(conflict(format!(
+            "{name} restarted in the meantime and was not accepted; see `maint report {name}`"
+        )));
     }
     Ok(written)
 }

@@ -1,5 +1,5 @@
-//! `maint run NODE --scope S -- COMMAND`: has the leader make the node free, runs the command at most once, and has
-//! the node proven.
+//! `maint run NODE --scope S -- COMMAND`: has the leader cordon or drain the node, runs the command at most once, and
+//! has the leader verify the node.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -25,36 +25,37 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 pub struct Run {
     #[command(flatten)]
     ask: RequestArgs,
-    /// Why: service-restart, reboot, power-off, or one of the configuration
+    /// Kind of maintenance: service-restart, reboot, power-off, or a configured scope
     #[arg(long, value_name = "NAME")]
     scope: String,
-    /// The command, run here once the node is free; without one: maint reboot --action external, then maint done
+    /// Command to run locally once the node is cordoned or drained; for manual work, use `maint reboot --action
+    /// external` and `maint done`
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
 
-/// How the claiming ended.
+/// The result of trying to claim the action.
 enum ClaimOutcome {
-    /// The command is ours to run, once.
+    /// This process may run the command, once.
     Owned,
-    /// It must not run. The exit code where another one has it; else the run's own end decides.
+    /// The command must not run. Without `exit`, the result of the run sets the exit code.
     Never { why: String, exit: Option<Exit> },
-    /// The watching ended first.
+    /// Watching ended before the claim.
     Ended(WatchEnd),
 }
 
 impl Run {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// See [`Ask`]; and if the command cannot be found on this machine.
+    /// See [`RequestArgs`]. Also fails if the command is not found locally.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (spec, scope) = self.build_spec(&common.settings()?)?;
         let session = Session::open(common).await?;
         self.run_in(&session, common, spec, &scope, Interrupts::listen).await
     }
 
-    /// What is asked for, and its scope.
+    /// Builds the spec and resolves its scope.
     pub fn build_spec(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = Scope::find(settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         let spec = self.ask.build_spec(settings, &scope, Some(Action::External), true)?;
@@ -62,7 +63,7 @@ impl Run {
         Ok((spec, scope))
     }
 
-    /// Runs it on a connected cluster.
+    /// Runs the subcommand in an existing session.
     pub async fn run_in(
         &self,
         session: &Session,
@@ -73,27 +74,27 @@ impl Run {
     ) -> anyhow::Result<Exit> {
         let (node, pending) = self.ask.load_target(session).await?;
         self.ask.confirm_request(&spec, scope, &pending)?;
-        // Not before: at the question Ctrl-C ends everything.
+        // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
-        // Two programs of one person must not take each other's claim for their own.
+        // A unique name, so that two processes of the same user cannot confuse their claims.
         let by = format!("{} (maint run {})", spec.requested_by, session.rng.suffix(8));
         let record = self.ask.create(session, &spec, &node, &pending).await?;
         let name = name_of(&record);
-        terminal::stderr(&format!("{name} is asked for; the command runs once the node is free\n"))?;
+        terminal::stderr(&format!("requested {name}; the command runs once the node is cordoned or drained\n"))?;
         let mut watcher = Watcher::for_new(session, &record, interrupts);
         let done = match claim(&mut watcher, &name, &by).await? {
             ClaimOutcome::Owned => self.execute(&mut watcher, common, &by).await?,
             ClaimOutcome::Never { why, exit } => {
                 watcher.print(&format!("the command was NOT run: {why}"))?;
                 if exit == Some(Exit::Error) {
-                    // The leader would wait for a claim that never comes.
+                    // Otherwise the leader would keep waiting for a claim.
                     cancel_run(&mut watcher, &name, &by).await?;
                 }
                 if let Some(exit) = exit {
                     return Ok(exit);
                 }
                 let ended = watcher.watch(None).await?;
-                // Whatever became of the node, what was asked for was not done.
+                // The command did not run, so this is not a success even if the run succeeded.
                 return Ok(match conclude(session, common, &name, &by, ended).await? {
                     Exit::Success => Exit::NeedsAttention,
                     exit => exit,
@@ -101,7 +102,7 @@ impl Run {
             }
             ClaimOutcome::Ended(ended) => {
                 watcher.print("the command was NOT run")?;
-                // Nobody is left to claim it: the node would be drained for nothing.
+                // No process is left to claim the action, so draining the node would be pointless.
                 if matches!(ended, WatchEnd::Interrupted(_)) && cancel_run(&mut watcher, &name, &by).await? {
                     return Ok(Exit::Interrupted);
                 }
@@ -112,20 +113,20 @@ impl Run {
         conclude(session, common, &name, &by, ended).await
     }
 
-    /// Runs the command and gives the word that says how it ended.
+    /// Runs the command and returns its result as the `actionDone` value.
     async fn execute(&self, watcher: &mut Watcher<'_>, common: &Common, by: &str) -> std::io::Result<OperatorCommand> {
         let line = self.command.iter().map(|part| part.to_string_lossy()).collect::<Vec<_>>().join(" ");
         watcher.print(&format!("claimed; running: {line}"))?;
         let (code, text) = match self.start(common) {
             Ok(mut child) => {
                 let on_interrupt =
-                    "interrupted: the command heard it too; its end is awaited, since it must be written down";
+                    "interrupted: the command received the signal too; waiting for it to exit to record its result";
                 match watcher.wait_for(child.wait(), on_interrupt).await {
-                    Ok(status) => (status.code(), format!("the command ended: {status}")),
-                    Err(error) => (None, format!("the command cannot be waited for: {error}")),
+                    Ok(status) => (status.code(), format!("the command finished: {status}")),
+                    Err(error) => (None, format!("cannot wait for the command: {error}")),
                 }
             }
-            Err(error) => (None, format!("the command could not be started: {error}")),
+            Err(error) => (None, format!("cannot start the command: {error}")),
         };
         watcher.print(&text)?;
         let at = Time::from(watcher.session.now());
@@ -144,13 +145,13 @@ impl Run {
         let mut command = tokio::process::Command::new(program);
         command.args(parts);
         if common.output == Output::Json {
-            // stdout is one document.
+            // stdout is reserved for the JSON document.
             command.stdout(Stdio::from(std::io::stderr()));
         }
         command.spawn()
     }
 
-    /// A command that cannot be found is told before the node is drained for it.
+    /// Checks that the command exists before the node is drained for it.
     fn find_command(&self) -> Result<(), Failure> {
         let Some(program) = self.command.first() else { return Err(Failure::usage("no command")) };
         let found = if Path::new(program).components().count() > 1 {
@@ -162,11 +163,11 @@ impl Run {
         if found {
             return Ok(());
         }
-        Err(Failure::usage(format!("there is no command `{}` on this machine", program.to_string_lossy())))
+        Err(Failure::usage(format!("command `{}` not found on this machine", program.to_string_lossy())))
     }
 }
 
-/// Waits until the record says go, then claims the command by compare-and-swap.
+/// Waits for the grant, then claims the action by compare-and-swap.
 async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Result<ClaimOutcome> {
     loop {
         match watcher.poll().await? {
@@ -187,7 +188,7 @@ async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Resu
     }
 }
 
-/// One try; none means that it is judged anew at the next look.
+/// Tries to claim the action once. `None` means to try again at the next poll.
 async fn try_claim(
     watcher: &mut Watcher<'_>,
     record: &Maintenance,
@@ -196,11 +197,11 @@ async fn try_claim(
 ) -> std::io::Result<Option<ClaimOutcome>> {
     let session = watcher.session;
     let boot_id = if evaluate_claim(record, by, None, session.clock.now()) == Claim::NeedsBootId {
-        // Read after the record: the compare-and-swap below then covers both.
+        // Read the node after the Maintenance, so that the compare-and-swap below covers both.
         match session.node(&record.spec.node_name).await {
             Ok(node) => Some(node.boot_id),
             Err(error) => {
-                watcher.print(&format!("the node cannot be read, so the command waits: {error}"))?;
+                watcher.print(&format!("cannot read the node, so the command is delayed: {error}"))?;
                 return Ok(None);
             }
         }
@@ -217,10 +218,10 @@ async fn try_claim(
             match session.requests.send_command(name, Field::Claimed, &command, version).await {
                 Ok(()) => Ok(Some(ClaimOutcome::Owned)),
                 Err(WriteError::Conflict(_)) => {
-                    watcher.print("the record changed before it could be claimed; it is judged anew")?;
+                    watcher.print("the run changed before the action could be claimed; retrying")?;
                     Ok(None)
                 }
-                // It may have been written: the record tells at the next look, by the name that is ours alone.
+                // The write may have succeeded. The next poll recognizes the claim by its unique name.
                 Err(
                     WriteError::Transport(_)
                     | WriteError::TimedOut { .. }
@@ -228,7 +229,7 @@ async fn try_claim(
                     | WriteError::Server(_),
                 ) => Ok(None),
                 Err(error) => {
-                    let why = format!("it could not be claimed: {error}");
+                    let why = format!("cannot claim the action: {error}");
                     Ok(Some(ClaimOutcome::Never { why, exit: Some(Exit::Error) }))
                 }
             }
@@ -236,7 +237,7 @@ async fn try_claim(
     }
 }
 
-/// Before the claim an interrupted `run` leaves nobody behind who could act. Whether it was called off.
+/// Cancels a run whose action this process will not claim. Returns whether it was cancelled.
 async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &str) -> anyhow::Result<bool> {
     let session = watcher.session;
     let result = match session.records.get(name).await {
@@ -248,12 +249,12 @@ async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &str) -> anyhow::
     };
     match result {
         Ok(()) => {
-            let text = "is cancelled, since nobody would run its command; everything is put back";
-            watcher.print(&format!("{name} {text}\n  look: maint show {name}"))?;
+            let text = "was cancelled because its command will not run; maint rolls back its changes";
+            watcher.print(&format!("{name} {text}\n  see: maint show {name}"))?;
             Ok(true)
         }
         Err(error) => {
-            watcher.print(&format!("{name} could not be cancelled: {error}"))?;
+            watcher.print(&format!("cannot cancel {name}: {error}"))?;
             Ok(false)
         }
     }

@@ -1,4 +1,4 @@
-//! `maint serve`: the service. One replica; several of them elect a leader.
+//! `maint serve`: runs one replica of the service. The replicas elect a leader.
 
 use std::net::SocketAddr;
 
@@ -12,19 +12,19 @@ use crate::cli::{Common, Exit};
 /// Arguments of `serve`.
 #[derive(Debug, Args)]
 pub struct Serve {
-    /// Address of /healthz, /readyz and /status
+    /// Address that serves kured's queries, /healthz, /readyz, /status and /metrics
     #[arg(long, default_value = "0.0.0.0:8080", value_name = "ADDRESS:PORT")]
     listen: SocketAddr,
-    /// Name of our own pod, or another name for this process
+    /// Name of this replica's pod, or another name for this process
     #[arg(long, env = "POD_NAME", default_value = "maint", value_name = "NAME")]
     pod_name: String,
-    /// The node that our own pod runs on
+    /// Name of the node that this replica runs on
     #[arg(long, env = "NODE_NAME", value_name = "NODE")]
     node_name: Option<String>,
 }
 
 impl Serve {
-    /// Runs until the lease is lost, or a signal asks it to stop.
+    /// Runs until the lease is lost or a stop signal arrives.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
         let settings = common.settings()?;
@@ -40,16 +40,16 @@ impl Serve {
         };
         match serve(env, owner, settings, options, stop_signal()).await? {
             ReplicaEnd::Stopped(_) => Ok(Exit::Success),
-            end => anyhow::bail!("this replica must end, and whoever runs it starts it anew: {end:?}"),
+            end => anyhow::bail!("exiting: {end:?}; this replica must be restarted"),
         }
     }
 }
 
-/// SIGTERM, as the kubelet sends it, or Ctrl-C.
+/// Waits for SIGTERM, which the kubelet sends, or Ctrl-C.
 async fn stop_signal() {
     use tokio::signal::unix::{SignalKind, signal};
     let Ok(mut terminate) = signal(SignalKind::terminate()) else {
-        // Without the handler the signal ends the process at once, which every part of maint survives.
+        // Without a handler the signal kills the process immediately, which is safe.
         return std::future::pending().await;
     };
     tokio::select! {

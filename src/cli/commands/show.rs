@@ -1,4 +1,4 @@
-//! `maint show NAME`: the whole story of a record.
+//! `maint show NAME`: prints the details and timeline of a run.
 
 use clap::Args;
 
@@ -9,15 +9,15 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Arguments of `show`.
 #[derive(Debug, Args)]
 pub struct Show {
-    /// The record
+    /// Name of the run (its Maintenance object)
     name: String,
 }
 
 impl Show {
-    /// Runs it.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// If there is no such record, or it cannot be read.
+    /// If the Maintenance does not exist or cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let record = session.record(&self.name).await?;

@@ -1,4 +1,4 @@
-//! `maint status`: the cluster on one screen.
+//! `maint status`: a one-screen summary of the cluster.
 
 use maint_core::api::SourceId;
 use maint_core::api::record::Maintenance;
@@ -10,10 +10,11 @@ use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::output::{StatusInput, StatusReport, StatusVerdict, status};
 use crate::cli::{Common, Exit, Output, terminal};
 
-/// Runs the verb: 0, 5 if a run is held, 3 if a post-check is red or a pair broken, 4 if a part could not be read.
+/// Runs the subcommand. Exits with 3 if a post-check failed or a path is broken, 4 if a part could not be read, and 5
+/// if a run is Held.
 ///
 /// # Errors
-/// If the cluster cannot be asked at all, or does not know maint's records.
+/// If the cluster is unreachable or maint's CRDs are not installed.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
     let (facts, lease, listed) = tokio::join!(
@@ -66,8 +67,7 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     })
 }
 
-/// Records that the list left out, since it cannot understand them: what is left out must not look like what is not
-/// there.
+/// Returns the errors for malformed Maintenances that the list skipped, so that they are not mistaken for absent.
 async fn malformed_records(
     session: &Session,
     observed: &Listed<facts::Maintenance>,

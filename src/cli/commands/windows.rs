@@ -1,4 +1,4 @@
-//! `maint windows`: whether unattended runs may start now, and when next. The configuration is all that it reads.
+//! `maint windows`: shows whether unattended runs may start now, and when they next may. Reads only the configuration.
 
 use clap::Args;
 use maint_core::jiff::Timestamp;
@@ -9,13 +9,13 @@ use crate::cli::{Common, Exit, Output, terminal, time};
 /// Arguments of `windows`.
 #[derive(Debug, Args)]
 pub struct Windows {
-    /// Judge this instant instead of now, such as 2026-12-05T01:00:00Z
+    /// Evaluate this time instead of now, such as 2026-12-05T01:00:00Z
     #[arg(long, value_name = "TIME", value_parser = time::parse_timestamp)]
     at: Option<Timestamp>,
 }
 
 impl Windows {
-    /// Runs it: 0, open or closed.
+    /// Runs the subcommand. Exits with 0 whether or not a window is open.
     ///
     /// # Errors
     /// If the configuration cannot be read.
@@ -31,8 +31,8 @@ impl Windows {
     }
 }
 
-/// In whole seconds, as every time that maint tells.
-#[expect(clippy::disallowed_methods, reason = "a person asks what holds now on his machine; nothing is done by it")]
+/// The current time, truncated to seconds like all times that maint prints.
+#[expect(clippy::disallowed_methods, reason = "only shows the windows at the local time; no action depends on it")]
 fn machine_clock() -> Timestamp {
     let now = Timestamp::now();
     Timestamp::from_second(now.as_second()).unwrap_or(now)

@@ -1,7 +1,7 @@
-//! From the bytes of one file to its documents: JSON one after another, or YAML documents between `---`.
+//! Parses a file into documents: concatenated JSON, or YAML separated by `---`.
 //!
-//! YAML is read as kubectl writes it. kubectl quotes every text that YAML 1.1 would take for something else, so an
-//! unquoted `yes` is true and a quoted one is text; times and words such as `nan` stay text.
+//! YAML is read the way kubectl writes it. kubectl quotes every string that YAML 1.1 would read as another type, so an
+//! unquoted `yes` is true. Timestamps and words such as `nan` stay strings.
 
 use std::path::Path;
 
@@ -9,25 +9,31 @@ use serde_json::Value;
 
 use super::DumpError;
 
-/// One document and the line it begins at, from 1.
+/// A document and its position in the file.
 #[derive(Debug, Clone)]
 pub struct Document {
-    /// Line in the file.
+    /// The 1-based line on which it starts.
     pub line: usize,
-    /// What it says.
+    /// The parsed content.
     pub value: Value,
 }
 
 const ADD_OUTPUT: &str = "save the output of `kubectl get KIND -A -o yaml` (or `-o json`) instead, or remove the file";
-const SAVE_AGAIN: &str = "save the output of kubectl again and let it finish";
+const SAVE_AGAIN: &str = "save the complete kubectl output again";
 
-/// The documents of a file. An empty file, a foreign one and a cut one are errors: nobody can tell what they lack.
+/// Parses a file's documents. An empty, truncated or unrelated file is an error, because its missing content is
+/// unknown.
 pub fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Document>, DumpError> {
     let text = text_of(path, bytes)?;
     let start = text.trim_start();
     let documents = match start.chars().next() {
         None => {
-            return Err(DumpError::new(path, None, "is empty", format!("kubectl failed or was cut off: {SAVE_AGAIN}")));
+            return Err(DumpError::new(
+                path,
+                None,
+                "file is empty",
+                format!("kubectl failed or was interrupted; {SAVE_AGAIN}"),
+            ));
         }
         Some('{') => json(path, text)?,
         _ => {
@@ -36,7 +42,7 @@ pub fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Document>, DumpError> {
         }
     };
     if documents.is_empty() {
-        return Err(DumpError::new(path, None, "has no document", ADD_OUTPUT));
+        return Err(DumpError::new(path, None, "file contains no document", ADD_OUTPUT));
     }
     Ok(documents)
 }
@@ -45,19 +51,22 @@ fn text_of<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, DumpError> {
     let invalid = |problem: &str, help: &str| Err(DumpError::new(path, None, problem, help));
     match bytes {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            return invalid("is UTF-16 text", "PowerShell's `>` writes that: use `| Out-File -Encoding utf8 FILE`");
+            return invalid(
+                "file is encoded as UTF-16",
+                "PowerShell's `>` writes UTF-16; use `| Out-File -Encoding utf8 FILE`",
+            );
         }
-        [0x1f, 0x8b, ..] => return invalid("is compressed with gzip", "unpack it first"),
+        [0x1f, 0x8b, ..] => return invalid("file is compressed with gzip", "decompress it first"),
         _ => {}
     }
     let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\0') => Ok(text),
-        _ => invalid("is no text", ADD_OUTPUT),
+        _ => invalid("not a text file", ADD_OUTPUT),
     }
 }
 
-/// Tells what kubectl writes for people from what it writes for programs.
+/// Rejects kubectl's tables and error messages.
 fn reject_human_output(path: &Path, text: &str) -> Result<(), DumpError> {
     let Some((index, first)) = text.lines().enumerate().find(|(_, line)| !line.trim().is_empty()) else {
         return Ok(());
@@ -71,10 +80,10 @@ fn reject_human_output(path: &Path, text: &str) -> Result<(), DumpError> {
             .find(|start| first.starts_with(**start));
     let line = Some(index + 1);
     match (table, message) {
-        (true, _) => Err(DumpError::new(path, line, "is kubectl's table for people", "add `-o yaml` or `-o json`")),
+        (true, _) => Err(DumpError::new(path, line, "file contains a kubectl table", "add `-o yaml` or `-o json`")),
         (_, Some(_)) => {
-            let problem = format!("is a message of kubectl: {}", first.trim());
-            Err(DumpError::new(path, line, problem, format!("solve what it says, then {SAVE_AGAIN}")))
+            let problem = format!("file contains a kubectl message: {}", first.trim());
+            Err(DumpError::new(path, line, problem, format!("fix that problem, then {SAVE_AGAIN}")))
         }
         _ => Ok(()),
     }
@@ -94,16 +103,16 @@ fn json(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
             None => return Ok(documents),
             Some(Ok(value)) => documents.push(Document { line, value }),
             Some(Err(error)) if error.is_eof() => {
-                let problem = format!("ends in the middle of a JSON document that begins in line {line}");
+                let problem = format!("unexpected end of the JSON document that starts on line {line}");
                 return Err(DumpError::new(
                     path,
                     Some(error.line()),
                     problem,
-                    format!("the file is cut: {SAVE_AGAIN}"),
+                    format!("the file is truncated; {SAVE_AGAIN}"),
                 ));
             }
             Some(Err(error)) => {
-                let problem = format!("is no JSON: {error}");
+                let problem = format!("invalid JSON: {error}");
                 return Err(DumpError::new(path, Some(error.line()), problem, SAVE_AGAIN));
             }
         }
@@ -116,8 +125,8 @@ fn yaml(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
         let value: Value = serde_saphyr::from_str_with_options(piece, yaml_options()).map_err(|error| {
             let within = error.location().map_or(1, |location| usize::try_from(location.line()).unwrap_or(1).max(1));
             let text = error.without_snippet().to_string();
-            let problem = format!("is no YAML: {}", text.lines().next().unwrap_or_default());
-            let help = format!("the file may be cut or edited: {SAVE_AGAIN}");
+            let problem = format!("invalid YAML: {}", text.lines().next().unwrap_or_default());
+            let help = format!("the file may be truncated or edited; {SAVE_AGAIN}");
             DumpError::new(path, Some(first_line + within - 1), problem, help)
         })?;
         if !value.is_null() {
@@ -133,7 +142,7 @@ fn is_filler(line: &str) -> bool {
     line.is_empty() || line == "---" || line.starts_with('#')
 }
 
-/// Splits at lines that begin with `---`: at column 0 it always begins a document, inside a block text too.
+/// Splits at lines that start with `---`. At column 0 that always starts a document, even inside a block scalar.
 fn split_documents(text: &str) -> Vec<(usize, &str)> {
     let mut pieces = Vec::new();
     let (mut begin, mut begin_line, mut offset) = (0, 1, 0);
@@ -153,7 +162,7 @@ fn split_documents(text: &str) -> Vec<(usize, &str)> {
 
 fn yaml_options() -> serde_saphyr::Options {
     serde_saphyr::options! {
-        // Sizes are limited by the file's; nesting and aliases stay bounded, since those can explode.
+        // The file size limit already bounds these sizes. Nesting and aliases stay limited, because they can expand.
         budget: serde_saphyr::budget! {
             max_events: usize::MAX,
             max_nodes: usize::MAX,
@@ -258,30 +267,30 @@ mod tests {
     #[test]
     fn rejects_files_that_are_not_dumps() {
         let rows: &[(&str, &[u8], &str)] = &[
-            ("empty", b"", "f: is empty"),
-            ("white space", b" \n\n", "f: is empty"),
-            ("only markers", b"---\n# nothing\n---\n", "f: has no document"),
-            ("gzip", b"\x1f\x8b\x08\x00", "f: is compressed with gzip"),
-            ("UTF-16", b"\xff\xfea\x00", "f: is UTF-16 text"),
-            ("binary", b"\x7fELF\x02\x01\x00\x00", "f: is no text"),
-            ("table", b"NAME      STATUS   ROLES\nworker1   Ready    cp\n", "f:1: is kubectl's table for people"),
-            ("table of all", b"\nNAMESPACE  NAME\nx  y\n", "f:2: is kubectl's table for people"),
+            ("empty", b"", "f: file is empty"),
+            ("white space", b" \n\n", "f: file is empty"),
+            ("only markers", b"---\n# nothing\n---\n", "f: file contains no document"),
+            ("gzip", b"\x1f\x8b\x08\x00", "f: file is compressed with gzip"),
+            ("UTF-16", b"\xff\xfea\x00", "f: file is encoded as UTF-16"),
+            ("binary", b"\x7fELF\x02\x01\x00\x00", "f: not a text file"),
+            ("table", b"NAME      STATUS   ROLES\nworker1   Ready    cp\n", "f:1: file contains a kubectl table"),
+            ("table of all", b"\nNAMESPACE  NAME\nx  y\n", "f:2: file contains a kubectl table"),
             (
                 "message",
                 b"Error from server (Forbidden): nodes is forbidden\n",
-                "f:1: is a message of kubectl: Error from",
+                "f:1: file contains a kubectl message: Error from",
             ),
-            ("none", b"No resources found\n", "f:1: is a message of kubectl: No resources found"),
-            ("cut JSON", b"{\n \"a\": [\n  1,", "f:3: ends in the middle of a JSON document that begins in line 1"),
-            ("cut second JSON", b"{}\n{\"a\":", "f:2: ends in the middle of a JSON document that begins in line 2"),
-            ("bad JSON", b"{\n \"a\" 1}", "f:2: is no JSON: expected `:`"),
-            ("talk after JSON", b"{}\nError from server", "f:2: is no JSON: expected value"),
-            ("bad YAML", b"a: 1\nb: [1,\n", "f:2: is no YAML: unclosed bracket"),
-            ("bad second YAML", b"a: 1\n---\nb: 1\nb: 2\n", "f:4: is no YAML: "),
+            ("none", b"No resources found\n", "f:1: file contains a kubectl message: No resources found"),
+            ("truncated JSON", b"{\n \"a\": [\n  1,", "f:3: unexpected end of the JSON document that starts on line 1"),
+            ("truncated second JSON", b"{}\n{\"a\":", "f:2: unexpected end of the JSON document that starts on line 2"),
+            ("bad JSON", b"{\n \"a\" 1}", "f:2: invalid JSON: expected `:`"),
+            ("message after JSON", b"{}\nError from server", "f:2: invalid JSON: expected value"),
+            ("bad YAML", b"a: 1\nb: [1,\n", "f:2: invalid YAML: unclosed bracket"),
+            ("bad second YAML", b"a: 1\n---\nb: 1\nb: 2\n", "f:4: invalid YAML: "),
         ];
         for (name, bytes, expected) in rows {
             let error = parse(Path::new("f"), bytes).expect_err(name).to_string();
-            assert!(error.starts_with(expected), "{name}: wanted {expected}\ngot {error}");
+            assert!(error.starts_with(expected), "{name}: expected {expected}\ngot {error}");
         }
     }
 

@@ -1,20 +1,20 @@
-//! Which files a dump has, and their bytes, within limits.
+//! Lists and reads the files of a dump, within limits.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::DumpError;
 
-/// How much is read at most; beyond it something else than a dump was named.
+/// Limits for reading a dump. Input that exceeds them is unlikely to be a dump.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Bytes of one file. A `kubectl get nodes -o json` of 5,000 nodes has some 100 MB.
+    /// The maximum file size in bytes. `kubectl get nodes -o json` for 5,000 nodes is about 100 MB.
     pub file_bytes: u64,
-    /// Files in all folders.
+    /// The maximum total number of files.
     pub files: usize,
-    /// Folders in folders; also what ends a loop of links.
+    /// The maximum directory depth. This also stops symlink loops.
     pub depth: usize,
-    /// Objects of the kinds that maint reads.
+    /// The maximum number of objects of the kinds that maint reads.
     pub objects: usize,
 }
 
@@ -24,10 +24,15 @@ impl Default for Limits {
     }
 }
 
-/// The file itself, or all files of a folder: with those of its folders, sorted by path, without dot files.
+/// Returns `path` if it is a file, or all files below it, sorted and without dot files.
 pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
     let metadata = fs::metadata(path).map_err(|error| {
-        DumpError::new(path, None, error.to_string(), "name a file or a folder of `kubectl get KIND -A -o yaml` output")
+        DumpError::new(
+            path,
+            None,
+            error.to_string(),
+            "specify a file or directory with the output of `kubectl get KIND -A -o yaml`",
+        )
     })?;
     if !metadata.is_dir() {
         return Ok(vec![path.to_owned()]);
@@ -38,8 +43,8 @@ pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
         return Err(DumpError::new(
             path,
             None,
-            "the folder has no files",
-            "save `kubectl get nodes -A -o yaml` and its like into it, one file a kind",
+            "directory contains no files",
+            "save the output of `kubectl get KIND -A -o yaml` in it, one file per kind",
         ));
     }
     found.sort();
@@ -48,10 +53,15 @@ pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
 
 fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -> Result<(), DumpError> {
     let unreadable =
-        |error: std::io::Error| DumpError::new(folder, None, error.to_string(), "make the folder readable");
+        |error: std::io::Error| DumpError::new(folder, None, error.to_string(), "make the directory readable");
     if depth > limits.depth {
-        let problem = format!("folders are more than {} deep", limits.depth);
-        return Err(DumpError::new(folder, None, problem, "name the folder of the dump itself; links may form a loop"));
+        let problem = format!("directories are nested more than {} deep", limits.depth);
+        return Err(DumpError::new(
+            folder,
+            None,
+            problem,
+            "specify the dump's own directory, and check for symlink loops",
+        ));
     }
     for entry in fs::read_dir(folder).map_err(unreadable)? {
         let entry = entry.map_err(unreadable)?;
@@ -59,7 +69,7 @@ fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -
             continue;
         }
         let path = entry.path();
-        // Follows links, since a mounted ConfigMap is a folder of links.
+        // Follow symlinks, because a mounted ConfigMap consists of them.
         let metadata = fs::metadata(&path)
             .map_err(|error| DumpError::new(&path, None, error.to_string(), "remove it or make it readable"))?;
         if metadata.is_dir() {
@@ -69,22 +79,22 @@ fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -
         }
         if found.len() > limits.files {
             let problem = format!("more than {} files", limits.files);
-            return Err(DumpError::new(folder, None, problem, "name the folder that holds nothing but the dump"));
+            return Err(DumpError::new(folder, None, problem, "specify a directory that contains only the dump"));
         }
     }
     Ok(())
 }
 
-/// The bytes of a file.
+/// Reads a file, within the size limit.
 pub fn read(path: &Path, limits: Limits) -> Result<Vec<u8>, DumpError> {
     let unreadable = |error: std::io::Error| DumpError::new(path, None, error.to_string(), "make the file readable");
     let metadata = fs::metadata(path).map_err(unreadable)?;
     if !metadata.is_file() {
-        return Err(DumpError::new(path, None, "is no regular file", "save the output of kubectl to a file first"));
+        return Err(DumpError::new(path, None, "not a regular file", "save the output of kubectl to a file first"));
     }
     if metadata.len() > limits.file_bytes {
-        let problem = format!("has {} bytes, the limit is {}", metadata.len(), limits.file_bytes);
-        return Err(DumpError::new(path, None, problem, "split it: one `kubectl get` a file and kind"));
+        let problem = format!("file has {} bytes, the limit is {}", metadata.len(), limits.file_bytes);
+        return Err(DumpError::new(path, None, problem, "split it into one file per kind"));
     }
     fs::read(path).map_err(unreadable)
 }

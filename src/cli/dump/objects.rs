@@ -1,4 +1,5 @@
-//! Sorts the documents of a dump by kind: lists are opened, statuses and empty lists remembered, the rest dropped.
+//! Indexes a dump's documents by kind. It unpacks lists, records Status objects and empty lists, and drops kinds that
+//! maint does not read.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -13,16 +14,16 @@ use super::{DumpError, Limits, full_resource};
 /// One object of a kind that maint reads.
 #[derive(Debug)]
 pub struct Object {
-    /// `apiVersion`, its own or that of its list.
+    /// The object's `apiVersion`, or that of its list.
     pub api_version: String,
     /// The document.
     pub value: Value,
-    /// Where it was read: `file:line` of its document.
+    /// The file and line of its document.
     location: (PathBuf, usize),
 }
 
 impl Object {
-    /// A text of `metadata`.
+    /// Returns a string field of `metadata`.
     pub fn metadata(&self, key: &str) -> Option<&str> {
         metadata(&self.value, key)
     }
@@ -37,28 +38,28 @@ impl Object {
     }
 }
 
-/// What the dump says of a kind as a whole.
+/// How completely the dump covers a kind.
 #[derive(Debug)]
 pub enum Coverage {
-    /// Nothing.
+    /// The kind does not appear.
     Missing,
-    /// There are objects of it, each by itself, and no list that tells whether there are others.
+    /// There are single objects but no list, so there may be others.
     Singles {
-        /// The first of their files.
+        /// The first file with such an object.
         file: PathBuf,
     },
-    /// There is a list of it.
+    /// There is a list.
     Listed,
-    /// A `List` without items, in a file that is named after the kind.
+    /// There is an empty `List` in a file named after the kind.
     EmptyList {
         /// The file.
         file: PathBuf,
     },
-    /// The API refused or failed, or the list is cut.
+    /// The API returned an error, or the list is incomplete.
     Failed {
-        /// How.
+        /// The kind of failure.
         kind: FailureKind,
-        /// With the file's name.
+        /// The message, including the file name.
         detail: String,
     },
 }
@@ -68,16 +69,16 @@ pub enum Coverage {
 pub struct Objects {
     by_source: BTreeMap<SourceId, Vec<Object>>,
     coverage: BTreeMap<SourceId, Coverage>,
-    /// Index of an object by its kind, namespace and name.
+    /// The position of each object, by kind, namespace and name.
     known: HashMap<(SourceId, String, String), usize>,
-    /// API groups of the CRD list; none if the dump has no CRD list.
+    /// The API groups in the CRD list, or `None` if the dump has no CRD list.
     crd_groups: Option<BTreeSet<String>>,
     count: usize,
-    /// The one kind that is kept, in place of those of the table.
+    /// If set, only this kind is kept instead of the built-in sources.
     only: Option<SourceSpec>,
 }
 
-/// Where a document stands.
+/// The location of a document.
 struct Location<'a> {
     file: &'a Path,
     line: usize,
@@ -90,7 +91,7 @@ impl Location<'_> {
 }
 
 impl Objects {
-    /// Keeps this one kind, which need not be one of the table.
+    /// Keeps only this kind, which need not be a built-in source.
     pub fn only(row: SourceSpec) -> Self {
         Self { only: Some(row), ..Self::default() }
     }
@@ -99,17 +100,17 @@ impl Objects {
         self.only.as_ref().map_or(SOURCES, std::slice::from_ref)
     }
 
-    /// The row under which a kind is kept: the first of those that read it.
+    /// The source under which a kind is stored: the first one that reads it.
     pub fn row_of(&self, spec: &SourceSpec) -> SourceSpec {
         *self.rows().iter().find(|one| one.kind == spec.kind && one.group == spec.group).unwrap_or(spec)
     }
 
-    /// The objects of a kind, in the order of reading.
+    /// The objects of a kind, in the order in which they were read.
     pub fn of(&self, source: SourceId) -> &[Object] {
         self.by_source.get(&source).map_or(&[], Vec::as_slice)
     }
 
-    /// What is said of a kind as a whole.
+    /// How completely the dump covers a kind.
     pub fn coverage(&self, spec: &SourceSpec) -> &Coverage {
         self.coverage.get(&spec.id).unwrap_or(&Coverage::Missing)
     }
@@ -119,13 +120,13 @@ impl Objects {
         self.crd_groups.as_ref()
     }
 
-    /// Takes one document.
+    /// Adds one document.
     pub fn add(&mut self, file: &Path, document: Document, limits: Limits) -> Result<(), DumpError> {
         let location = Location { file, line: document.line };
         self.add_value(&location, document.value, false, limits)
     }
 
-    /// Takes a document, or an item of a list.
+    /// Adds a document or a list item.
     fn add_value(
         &mut self,
         location: &Location<'_>,
@@ -136,15 +137,14 @@ impl Objects {
         let (api_version, kind) = match (text(&value, "apiVersion"), text(&value, "kind")) {
             (Some(api_version), Some(kind)) => (api_version.to_owned(), kind.to_owned()),
             _ if value.get("items").is_some() => {
-                let problem = "has items and no kind";
-                return Err(
-                    location.error(problem, "the file is cut (kubectl writes the kind after the items): save it again")
-                );
+                let problem = "document has items but no kind";
+                return Err(location
+                    .error(problem, "the file is truncated (kubectl writes the kind after the items); save it again"));
             }
             _ => {
                 let help =
                     "save the output of `kubectl get KIND -A -o yaml` (or `-o json`) instead, or remove the file";
-                return Err(location.error("is no Kubernetes object: apiVersion and kind are missing", help));
+                return Err(location.error("not a Kubernetes object: apiVersion and kind are missing", help));
             }
         };
         if kind == "Status" && value.get("items").is_none() {
@@ -154,13 +154,13 @@ impl Objects {
         match (kind.strip_suffix("List"), items) {
             (Some(of), Some(items)) => self.add_list(location, &api_version, of, &value, items, limits),
             (Some(_), None) => {
-                Err(location.error(format!("is a {kind} without items"), "the file is cut: save it again"))
+                Err(location.error(format!("{kind} has no items field"), "the file is truncated; save it again"))
             }
             (None, _) => self.add_object(location, api_version, &kind, value, listed, limits),
         }
     }
 
-    /// Opens a list. `of` is empty for kubectl's own `List`, whose items name their kinds.
+    /// Adds a list's items. `of` is empty for kubectl's generic `List`, whose items have their own kinds.
     fn add_list(
         &mut self,
         location: &Location<'_>,
@@ -174,7 +174,7 @@ impl Objects {
             Value::Array(items) => items,
             // Go writes a list without items as null.
             Value::Null => Vec::new(),
-            _ => return Err(location.error("has items that are no list", "save the output of kubectl again")),
+            _ => return Err(location.error("items is not a list", "save the output of kubectl again")),
         };
         let typed = (!of.is_empty()).then(|| find(self.rows(), api_version, of)).flatten();
         let named = find_by_file(self.rows(), location.file);
@@ -186,11 +186,11 @@ impl Objects {
         {
             self.mark(spec.id, Coverage::EmptyList { file: location.file.to_owned() });
         }
-        // A page of a longer list: what follows is not in the dump.
+        // This is one page of a longer list, so the rest is missing.
         let is_page = list.pointer("/metadata/continue").and_then(Value::as_str).is_some_and(|next| !next.is_empty());
         if is_page && let Some(spec) = typed.or(named) {
             let detail =
-                format!("{} holds a page of a longer list (metadata.continue is set)", location.file.display());
+                format!("{} contains only one page of a list (metadata.continue is set)", location.file.display());
             self.mark(spec.id, Coverage::Failed { kind: FailureKind::Partial, detail });
         }
         let is_crd = |api_version: &str, kind: &str| group_of(api_version) == CRD_GROUP && kind == CRD_KIND;
@@ -204,10 +204,10 @@ impl Objects {
         }
         for item in items {
             if !item.is_object() {
-                return Err(location.error("has an item that is no object", "save the output of kubectl again"));
+                return Err(location.error("list item is not an object", "save the output of kubectl again"));
             }
             match (text(&item, "apiVersion"), text(&item, "kind")) {
-                // Items of a typed list do not repeat what the list says.
+                // Items of a typed list omit apiVersion and kind.
                 (None, None) if !of.is_empty() => {
                     self.add_object(location, api_version.to_owned(), of, item, true, limits)?;
                 }
@@ -217,7 +217,7 @@ impl Objects {
         Ok(())
     }
 
-    /// Only a list tells which CRDs there are: a single CRD says nothing of the others.
+    /// Only a list shows which CRDs exist. A single CRD does not rule out others.
     fn add_crds(&mut self, items: &[Value]) {
         let groups = items.iter().filter_map(|item| item.pointer("/spec/group")?.as_str()).map(str::to_owned);
         self.crd_groups.get_or_insert_default().extend(groups);
@@ -235,7 +235,7 @@ impl Objects {
         let Some(spec) = find(self.rows(), &api_version, kind) else { return Ok(()) };
         self.count += 1;
         if self.count > limits.objects {
-            let problem = format!("brings the dump to more than {} objects", limits.objects);
+            let problem = format!("the dump has more than {}", maint_core::text::count(limits.objects, "object"));
             return Err(location.error(problem, "dump one cluster only, and only the kinds that maint reads"));
         }
         self.mark(
@@ -259,11 +259,11 @@ impl Objects {
         Ok(())
     }
 
-    /// A `Status` in place of a list: what the API said instead of an answer.
+    /// Records a `Status` that the API returned instead of a list.
     fn add_status(&mut self, location: &Location<'_>, status: &Value) -> Result<(), DumpError> {
         let named = status.pointer("/details/kind").and_then(Value::as_str);
         let group = status.pointer("/details/group").and_then(Value::as_str).unwrap_or_default();
-        // `details.kind` holds the plural resource name as a rule, the kind at times.
+        // `details.kind` is usually the plural resource name, and sometimes the kind.
         let by_details = named.and_then(|name| {
             let is_named = |spec: &&SourceSpec| spec.resource == name || spec.kind.eq_ignore_ascii_case(name);
             self.rows().iter().filter(|spec| spec.group == group).find(is_named).copied()
@@ -271,12 +271,12 @@ impl Objects {
         let Some(spec) =
             by_details.or_else(|| if named.is_none() { find_by_file(self.rows(), location.file) } else { None })
         else {
-            // A refusal of a kind that maint does not read is no loss.
+            // Ignore errors for kinds that maint does not read.
             return if named.is_some() || self.only.is_some() {
                 Ok(())
             } else {
                 let help = "name the file after the resource, such as nodes.json or volumes.longhorn.io.json";
-                Err(location.error("is a Status that names no kind", help))
+                Err(location.error("Status does not name a kind", help))
             };
         };
         let reason = text(status, "reason").unwrap_or("no reason");
@@ -287,12 +287,12 @@ impl Objects {
             _ => FailureKind::Server,
         };
         let message = text(status, "message").unwrap_or("no message");
-        let detail = format!("{} holds a Status {reason}: {message}", location.file.display());
+        let detail = format!("{} contains a Status {reason}: {message}", location.file.display());
         self.mark(spec.id, Coverage::Failed { kind, detail });
         Ok(())
     }
 
-    /// A refusal outlasts everything, a list outlasts what proves less.
+    /// Records a kind's coverage. A failure takes precedence over everything, and a list over weaker evidence.
     fn mark(&mut self, source: SourceId, coverage: Coverage) {
         let rank = |coverage: &Coverage| match coverage {
             Coverage::Missing => 0,
@@ -325,7 +325,7 @@ fn duplicate_error(location: &Location<'_>, spec: &SourceSpec, first: &Object, s
         version(second),
         version(first)
     );
-    location.error(problem, "the files are of different moments: keep those of one")
+    location.error(problem, "the files were saved at different times; keep only one set")
 }
 
 fn text<'a>(value: &'a Value, key: &str) -> Option<&'a str> {
@@ -340,12 +340,12 @@ fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
-/// The row of a kind: group and kind decide, so that `nodes.longhorn.io` is not taken for a Node.
+/// Finds a source by group and kind, so that `nodes.longhorn.io` is not mistaken for a Node.
 fn find(rows: &[SourceSpec], api_version: &str, kind: &str) -> Option<SourceSpec> {
     rows.iter().copied().find(|spec| spec.kind == kind && spec.group == group_of(api_version))
 }
 
-/// kubectl's short names of what is read.
+/// kubectl's short names for the kinds that maint reads.
 const SHORT_NAMES: [(&str, &str); 12] = [
     ("cm", "configmaps"),
     ("crd", "customresourcedefinitions"),
@@ -361,7 +361,7 @@ const SHORT_NAMES: [(&str, &str); 12] = [
     ("sts", "statefulsets"),
 ];
 
-/// The row that a file is named after: `nodes.json`, `pdb.yaml`, `volumes.longhorn.io.yaml`.
+/// Finds the source that a file is named after: `nodes.json`, `pdb.yaml`, `volumes.longhorn.io.yaml`.
 fn find_by_file(rows: &[SourceSpec], file: &Path) -> Option<SourceSpec> {
     let stem = file.file_stem()?.to_str()?.to_ascii_lowercase();
     let stem = SHORT_NAMES.iter().find(|(short, _)| *short == stem).map_or(stem, |(_, name)| (*name).to_owned());

@@ -1,4 +1,4 @@
-//! What a dump says and what it does not, kind by kind.
+//! Tests which facts a dump provides for each kind.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use super::*;
 
 const AT: &str = "2026-11-30T01:00:00Z";
 
-/// Reads files; paths in messages lose the folder.
+/// Reads the files as a dump. Strips the directory from paths in messages.
 fn read(files: &[(&str, String)], complete: bool) -> Result<(Dump, String), String> {
     let folder = tempfile::tempdir().expect("a folder");
     for (name, text) in files {
@@ -23,7 +23,7 @@ fn read(files: &[(&str, String)], complete: bool) -> Result<(Dump, String), Stri
     }
 }
 
-/// A short text for what one kind became: `known 1 bad 0`, `absent`, `failed KIND: DETAIL`.
+/// Summarizes the result for one kind: `known 1 bad 0`, `absent` or `failed KIND: DETAIL`.
 fn outcome<S: Source>(files: &[(&str, String)], complete: bool, settings: &Settings) -> String {
     outcome_of::<S>(files, complete, settings, &S::SPEC)
 }
@@ -82,9 +82,9 @@ fn a_list_is_read_in_every_form() {
         ("typed list of --raw", vec![("x", typed.to_string())], "known 1 bad 0"),
         ("a List of one", vec![("x", list(&[node("a", "1")]))], "known 1 bad 0"),
         (
-            "one object does not tell whether there are others",
+            "a single object is incomplete",
             vec![("x", node("a", "1").to_string())],
-            "failed partial: the dump has single objects of kind Node (x) and no list",
+            "failed partial: the dump has single objects of kind Node (x) but no list",
         ),
         (
             "a list and one more",
@@ -108,7 +108,7 @@ fn a_list_is_read_in_every_form() {
             "known 1 bad 0",
         ),
         (
-            "another group's Node is none of ours",
+            "another group's Node is ignored",
             vec![(
                 "x",
                 list(&[
@@ -165,8 +165,7 @@ fn an_empty_list_is_unknown_without_complete() {
     let got = outcome::<VolumeAttachment>(&files, false, &Settings::default());
     assert!(got.starts_with("failed partial: ") && got.contains("/apis/storage.k8s.io/v1/volumeattachments"), "{got}");
     assert_eq!(outcome::<VolumeAttachment>(&files, true, &Settings::default()), "known 0 bad 0");
-    // Without a name that tells the kind it says nothing of any.
-    // kubectl's short names name a file as well.
+    // The file name identifies the kind, and kubectl's short names work too. Any other name identifies no kind.
     let files = [("pdb.json", list(&[])), ("nodes.json", list(&[node("a", "1")]))];
     assert_eq!(outcome::<PodDisruptionBudget>(&files, true, &Settings::default()), "known 0 bad 0");
     let files = [("all.json", list(&[]))];
@@ -184,8 +183,8 @@ fn a_kind_without_a_file() {
         (
             "no CRD list",
             vec![nodes.clone()],
-            "failed partial: no file in the dump has kind Volume (longhorn.io), and no CRD list tells whether it exists; add \
-             the output of `kubectl get crd -o yaml`",
+            "failed partial: no file in the dump has kind Volume (longhorn.io), and there is no CRD list to \
+             show whether it is installed; add the output of `kubectl get crd -o yaml`",
         ),
         (
             "the CRD list lacks the group",
@@ -204,7 +203,7 @@ fn a_kind_without_a_file() {
             "failed partial: no file in the dump has kind Volume",
         ),
         (
-            "a single CRD is no list of CRDs",
+            "a single CRD is not a CRD list",
             vec![
                 nodes.clone(),
                 (
@@ -214,17 +213,17 @@ fn a_kind_without_a_file() {
                     .to_string(),
                 ),
             ],
-            "failed partial: no file in the dump has kind Volume (longhorn.io), and no CRD list",
+            "failed partial: no file in the dump has kind Volume (longhorn.io), and there is no CRD list",
         ),
         (
-            "a page of a list of CRDs proves nothing",
+            "one page of a CRD list",
             vec![nodes.clone(), ("crd", crds(&[("x", "X")]).replace("\"resourceVersion\":\"\"", "\"continue\":\"c\""))],
-            "failed partial: no file in the dump has kind Volume (longhorn.io), and no CRD list",
+            "failed partial: no file in the dump has kind Volume (longhorn.io), and there is no CRD list",
         ),
         (
-            "an empty List of CRDs proves nothing",
+            "an empty List of CRDs",
             vec![nodes, ("crd.yaml", list(&[]))],
-            "failed partial: no file in the dump has kind Volume (longhorn.io), and no CRD list",
+            "failed partial: no file in the dump has kind Volume (longhorn.io), and there is no CRD list",
         ),
     ];
     for (name, files, expected) in rows {
@@ -248,7 +247,7 @@ fn a_status_fails_its_kind() {
         (
             "by details",
             vec![("x", forbidden("volumes", "longhorn.io"))],
-            "failed forbidden: x holds a Status Forbidden: no",
+            "failed forbidden: x contains a Status Forbidden: no",
         ),
         ("by kind in details", vec![("x", forbidden("Volume", "longhorn.io"))], "failed forbidden: "),
         ("by the file's name", vec![("volumes.longhorn.io.json", plain("InternalError", 500))], "failed server: "),
@@ -264,7 +263,7 @@ fn a_status_fails_its_kind() {
             "failed forbidden: ",
         ),
         ("another group's", vec![("a", volumes()), ("b", forbidden("volumes", "other.io"))], "known 1 bad 0"),
-        ("of no kind", vec![("x", plain("Forbidden", 403))], "error x:1: is a Status that names no kind"),
+        ("of no kind", vec![("x", plain("Forbidden", 403))], "error x:1: Status does not name a kind"),
     ];
     for (name, files, expected) in rows {
         let got = outcome::<Volume>(&files, false, &Settings::default());
@@ -276,38 +275,42 @@ fn a_status_fails_its_kind() {
 fn errors_name_file_line_and_what_to_do() {
     let n = |version: &str| node("a", version).to_string();
     let rows: Vec<(&str, Vec<(&str, String)>, &str)> = vec![
-        ("foreign YAML", vec![("values.yaml", "\nreplicas: 3\n".to_owned())], "values.yaml:2: is no Kubernetes object"),
         (
-            "foreign text",
-            vec![("README.md", "# My dump\nof last night\n".to_owned())],
-            "README.md:2: is no Kubernetes object",
+            "unrelated YAML",
+            vec![("values.yaml", "\nreplicas: 3\n".to_owned())],
+            "values.yaml:2: not a Kubernetes object",
         ),
         (
-            "cut YAML",
+            "unrelated text",
+            vec![("README.md", "# My dump\nof last night\n".to_owned())],
+            "README.md:2: not a Kubernetes object",
+        ),
+        (
+            "truncated YAML",
             vec![("n.yaml", "apiVersion: v1\nitems:\n- apiVersion: v1\n  kind: Node\n".to_owned())],
-            "n.yaml:1: has items and no kind",
+            "n.yaml:1: document has items but no kind",
         ),
         (
             "list without items",
             vec![("n", r#"{"apiVersion":"v1","kind":"NodeList"}"#.to_owned())],
-            "n:1: is a NodeList without items",
+            "n:1: NodeList has no items field",
         ),
         (
-            "item that is none",
+            "item is not an object",
             vec![("n", r#"{"apiVersion":"v1","kind":"List","items":[1]}"#.to_owned())],
-            "n:1: has an item that is no object",
+            "n:1: list item is not an object",
         ),
         (
             "item without a kind",
             vec![("n", r#"{"apiVersion":"v1","kind":"List","items":[{}]}"#.to_owned())],
-            "n:1: is no Kubernetes object",
+            "n:1: not a Kubernetes object",
         ),
         (
-            "two moments",
+            "two versions of an object",
             vec![("a", n("1")), ("b", format!("\n{}", n("2")))],
             "b:2: Node a differs from the one in a:1 (resourceVersion 2 and 1)",
         ),
-        ("an empty file among good ones", vec![("a", n("1")), ("b", String::new())], "b: is empty"),
+        ("an empty file among good ones", vec![("a", n("1")), ("b", String::new())], "b: file is empty"),
     ];
     for (name, files, expected) in rows {
         let error = read(&files, false).expect_err(name);
@@ -316,11 +319,11 @@ fn errors_name_file_line_and_what_to_do() {
     }
     let folder = tempfile::tempdir().expect("a folder");
     let error = Dump::read(folder.path(), false, Limits::default(), &[]).expect_err("empty").to_string();
-    assert!(error.contains("the folder has no files"), "{error}");
+    assert!(error.contains("directory contains no files"), "{error}");
     fs::write(folder.path().join("n"), list(&[node("a", "1"), node("b", "1")])).expect("written");
     let limits = Limits { objects: 1, ..Limits::default() };
     let error = Dump::read(folder.path(), false, limits, &[]).expect_err("too many").to_string();
-    assert!(error.contains("more than 1 objects"), "{error}");
+    assert!(error.contains("more than 1 object\n"), "{error}");
 }
 
 #[test]
@@ -342,7 +345,7 @@ fn namespaces_follow_the_settings() {
 
     let map = |namespace: &str| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kube-root-ca.crt", "namespace": namespace}});
     let got = outcome::<ConfigMap>(&[("c", list(&[map("default")]))], false, &settings);
-    assert!(got.contains("of namespace default only"), "{got}");
+    assert!(got.contains("only from namespace default"), "{got}");
     assert_eq!(outcome::<ConfigMap>(&[("c", list(&[map("a"), map("b")]))], false, &settings), "known 0 bad 0");
 }
 
@@ -369,7 +372,7 @@ fn a_node_that_renews_its_lease_must_be_in_the_dump() {
             "one left out",
             "b",
             "2026-11-30T00:59:20Z",
-            "failed partial: the kubelet of b renews its Lease, and the dump has no Node b",
+            "failed partial: the dump has a current Lease for b but no Node b",
         ),
     ];
     for (name, other, at, expected) in rows {
@@ -417,10 +420,10 @@ fn selects_the_pods_of_daemon_sets() {
         (
             "pods of another namespace only",
             vec![("daemonsets", list(&[agent("kube-system")])), pods.clone()],
-            "failed partial: network agents run in kube-system, and the dump has no pods of it",
+            "failed partial: network agents run in kube-system, but the dump has no pods from that namespace",
         ),
         (
-            "one that cannot be understood",
+            "malformed DaemonSet",
             vec![
                 (
                     "daemonsets",

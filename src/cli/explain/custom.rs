@@ -1,4 +1,4 @@
-//! `maint explain` of the gates that the configuration brings.
+//! `maint explain` for the custom gates in the configuration.
 
 use std::fmt::Write as _;
 
@@ -11,23 +11,23 @@ use serde_json::{Value, json};
 
 use super::super::Failure;
 
-/// One gate as text and as a document.
+/// Describes one gate as text and as a JSON document.
 pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value), Failure> {
     let Some(gate) = settings.custom.iter().find(|gate| gate.id.as_str().eq_ignore_ascii_case(name)) else {
         let known = settings.custom.iter().map(|gate| gate.id.as_str().to_owned()).collect();
         let help = UnknownName::new("gate", name, known).nearest.map_or_else(
-            || "name the file that has it with --config".to_owned(),
+            || "use --config to specify the file that defines it".to_owned(),
             |nearest| format!("did you mean `{nearest}`?"),
         );
         return Err(Failure::usage(format!("the configuration has no gate `{name}`\n  help: {help}")));
     };
     let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();
     let rows = [
-        ("asks", Some(summary(gate))),
+        ("checks", Some(summary(gate))),
         ("moments", Some(moments.join(", "))),
-        ("within", Some(format!("{} s", gate.timeout_seconds))),
+        ("timeout", Some(maint_core::text::duration(gate.timeout_seconds))),
         ("policy", Some(gate.policy_in(settings).to_string())),
-        ("right", rbac_rule(gate).map(|rule| rule.to_string())),
+        ("rbac", rbac_rule(gate).map(|rule| rule.to_string())),
         ("warning", gate.self_dependence(&gate.moments)),
     ];
     let mut text = format!("{}\n", gate.gate());
@@ -40,7 +40,7 @@ pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value)
     Ok((text + "  reasons\n" + &reasons(), json!({"kind": "Gate", "gate": describe(gate, settings)})))
 }
 
-/// A gate for programs, with the keys of a built-in one and its own.
+/// Describes a gate as JSON, with the keys of a built-in gate plus the custom ones.
 pub(super) fn describe(gate: &CustomGate, settings: &Settings) -> Value {
     json!({
         "id": gate.id, "doc": summary(gate), "moments": gate.moments, "reads": [], "reasons": REASONS,
@@ -49,7 +49,7 @@ pub(super) fn describe(gate: &CustomGate, settings: &Settings) -> Value {
     })
 }
 
-/// The end of the list of all gates.
+/// The custom gates' section of the gate list.
 pub(super) fn list(settings: &Settings) -> String {
     let mut text = format!("\nany custom gate\n{}", reasons());
     for gate in &settings.custom {
@@ -66,7 +66,7 @@ fn summary(gate: &CustomGate) -> String {
     gate.check().map(|question| question.to_string().replace('\n', " ")).unwrap_or_default()
 }
 
-/// The rule of RBAC that it needs.
+/// The RBAC rule that the gate needs.
 fn rbac_rule(gate: &CustomGate) -> Option<Value> {
     let row = gate.cel.as_ref()?.source_spec();
     Some(json!({"apiGroups": [row.group], "resources": [row.resource], "verbs": ["list"]}))

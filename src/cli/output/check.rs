@@ -1,4 +1,4 @@
-//! The answer of `maint check`.
+//! The output of `maint check`.
 
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, SourceId, Strategy, Trigger, Verdict, names};
@@ -6,19 +6,19 @@ use maint_core::gates::GATES;
 use maint_core::report::FindingReport;
 use serde::Serialize;
 
-/// What was asked.
+/// The parameters of a check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckParameters {
     /// Name of the scope.
     pub scope: String,
-    /// What follows for pods.
+    /// How the node's pods are handled.
     pub strategy: Strategy,
-    /// Why this strategy, in a few words.
+    /// Why this strategy applies.
     pub strategy_reason: String,
-    /// When in a run.
+    /// The moment of a run that was evaluated.
     pub moment: Moment,
-    /// Who asks.
+    /// Whether the run is manual or unattended.
     pub trigger: Trigger,
 }
 
@@ -30,7 +30,7 @@ pub struct Origin {
     pub kind: &'static str,
     /// Path of the dump, or the kubeconfig context.
     pub name: String,
-    /// Where the time came from that ages are counted to.
+    /// The source of the time from which ages are measured.
     pub clock: Clock,
 }
 
@@ -47,18 +47,18 @@ maint_core::api::names! {
 }
 
 impl Clock {
-    /// For people.
+    /// A description for users.
     #[must_use]
     pub const fn describe(self) -> &'static str {
         match self {
-            Self::Machine => "clock of this machine",
-            Self::Given => "as given by --now",
-            Self::NewestLease => "newest lease renewal in the dump",
+            Self::Machine => "local clock",
+            Self::Given => "set by --now",
+            Self::NewestLease => "latest Lease renewal in the dump",
         }
     }
 }
 
-/// The answer of `maint check`: additive within `maint.dev/v1`.
+/// The output of `maint check`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckReport {
@@ -66,49 +66,49 @@ pub struct CheckReport {
     pub api_version: &'static str,
     /// `CheckReport`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The instant that was judged: ages are counted to it.
+    /// The evaluation time, from which ages are measured.
     pub now: Timestamp,
     /// Where the facts came from.
     pub source: Origin,
-    /// What was asked.
+    /// The parameters of the check.
     #[serde(flatten)]
     pub question: CheckParameters,
-    /// The worst answer over all nodes.
+    /// The worst verdict of all nodes.
     pub verdict: Verdict,
     /// The nodes, in the order of the API's list.
     pub nodes: Vec<NodeReport>,
-    /// What this input could not answer. It does not count for the verdict.
+    /// The sources that this input cannot provide. They do not affect the verdict.
     pub not_asked: Vec<SkippedSource>,
 }
 
-/// The answer for one node.
+/// The result for one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeReport {
     /// Its name.
     pub name: String,
-    /// Blocks win over unknowns.
+    /// The verdict. A block takes precedence over an unknown.
     pub verdict: Verdict,
-    /// What each gate answered, in table order.
+    /// The finding of each gate, in table order.
     pub findings: Vec<FindingReport>,
 }
 
-/// One source that this input could not answer.
+/// A source that this input cannot provide.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SkippedSource {
     /// The source.
     pub source: SourceId,
-    /// What it would have told.
+    /// What the source provides.
     pub what: &'static str,
     /// The gates that read it.
     pub gates: Vec<GateId>,
 }
 
 impl CheckReport {
-    /// Builds the report from what the gates answered for each node.
+    /// Builds the report from each node's findings.
     #[must_use]
     pub fn new(
         generated_at: Timestamp,
@@ -126,7 +126,7 @@ impl CheckReport {
                 findings: findings.into_iter().map(FindingReport::from).collect(),
             })
             .collect();
-        // No node at all proves nothing.
+        // Without any node, the verdict is unknown.
         let verdict = nodes.iter().map(|node| node.verdict).max().unwrap_or(Verdict::Unknown);
         let moment = question.moment;
         Self {
@@ -144,13 +144,13 @@ impl CheckReport {
 }
 
 impl SkippedSource {
-    /// The entry of a source, unless no gate of the moment reads it.
+    /// The entry for a source, or `None` if no gate of the moment reads it.
     pub(super) fn of(source: SourceId, moment: Moment) -> Option<Self> {
         let what = match source {
             SourceId::ApiServers => "/readyz of each API server, at its own address",
-            SourceId::Alerts => "the alerts that fire, by Alertmanager or Prometheus",
-            SourceId::Matrix => "does every API server reach every kubelet by a fresh connection",
-            _ => "a list of the API",
+            SourceId::Alerts => "firing alerts from Alertmanager or Prometheus",
+            SourceId::Matrix => "whether every API server reaches every kubelet over a new connection",
+            _ => "a resource list from the API",
         };
         let gates: Vec<GateId> = GATES
             .iter()

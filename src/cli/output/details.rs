@@ -1,4 +1,4 @@
-//! The story of one record: the verdict, what a person has to do, then everything that is known of it.
+//! Output of `maint show` for one Maintenance: the verdict, any required operator action, then all details.
 
 use std::fmt::Write as _;
 
@@ -7,9 +7,8 @@ use kube::core::ObjectMeta;
 use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
 use maint_core::api::{Outcome, Phase, Reason, Status, Time, names};
 use maint_core::report::findings;
-use maint_core::report::length;
 use maint_core::report::waits_for_done;
-use maint_core::text::sanitize;
+use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::kured;
@@ -17,7 +16,7 @@ use super::style::Style;
 use super::table::table;
 use super::text::format_age;
 
-/// A whole record as one document for programs: `kind: MaintenanceResult`.
+/// A complete Maintenance as a machine-readable document of `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunDocument {
@@ -25,20 +24,20 @@ pub struct RunDocument {
     pub api_version: &'static str,
     /// `MaintenanceResult`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The verdict line, as people get it.
+    /// The verdict line of the text output.
     pub verdict: String,
-    /// The record's metadata, without `managedFields`.
+    /// The metadata of the Maintenance, without `managedFields`.
     pub metadata: ObjectMeta,
-    /// What was asked for.
+    /// The spec of the Maintenance.
     pub spec: MaintenanceSpec,
-    /// What has been done; none as long as no leader took it.
+    /// The status; `None` until a leader picks up the Maintenance.
     pub status: Option<MaintenanceStatus>,
 }
 
 impl RunDocument {
-    /// The document of a record.
+    /// Builds the document for a Maintenance.
     #[must_use]
     pub fn new(record: &Maintenance, now: Timestamp) -> Self {
         let mut metadata = record.metadata.clone();
@@ -55,7 +54,7 @@ impl RunDocument {
     }
 }
 
-/// The verdict in one line: mark, name, phase, why, since when.
+/// Renders the verdict line: mark, name, phase, outcome, age and message.
 #[must_use]
 pub fn verdict(record: &Maintenance, style: Style, now: Timestamp) -> String {
     let status = severity_of(record);
@@ -65,18 +64,18 @@ pub fn verdict(record: &Maintenance, style: Style, now: Timestamp) -> String {
 fn line(record: &Maintenance, now: Timestamp) -> String {
     let name = record.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = &record.status else {
-        return sanitize(&format!("{name} PENDING: no leader has taken it yet"));
+        return sanitize(&format!("{name} PENDING: waiting for a leader to pick it up"));
     };
     let phase = record.phase();
     let mut line = format!("{name} {}", phase.as_str().to_uppercase());
     if !status.phase.is_empty() && status.phase.get().is_err() {
-        line = format!("{name} in phase `{}`, which this version does not know", status.phase);
+        line = format!("{name} in phase `{}` (unknown to this version)", status.phase);
     }
     if !status.outcome.is_empty() {
         let _ = write!(line, " ({})", status.outcome);
     }
     if let Some(started) = status.step_started_at.as_ref().and_then(Time::instant).filter(|_| !phase.is_terminal()) {
-        let _ = write!(line, " since {}", format_age(started, now));
+        let _ = write!(line, " for {}", format_age(started, now));
     }
     if !status.message.is_empty() {
         let _ = write!(line, ": {}", status.message);
@@ -84,7 +83,7 @@ fn line(record: &Maintenance, now: Timestamp) -> String {
     sanitize(&line)
 }
 
-/// How the line is marked.
+/// Returns the status that determines the mark and color of the verdict line.
 fn severity_of(record: &Maintenance) -> Status {
     let warned = record.status.as_ref().is_some_and(|status| !status.warnings.is_empty());
     match record.phase() {
@@ -95,7 +94,7 @@ fn severity_of(record: &Maintenance) -> Status {
     }
 }
 
-/// The whole story.
+/// Renders all details of a Maintenance.
 #[must_use]
 pub fn details(record: &Maintenance, style: Style, now: Timestamp) -> String {
     let mut text = verdict(record, style, now);
@@ -103,10 +102,10 @@ pub fn details(record: &Maintenance, style: Style, now: Timestamp) -> String {
     let empty = MaintenanceStatus::default();
     let status = record.status.as_ref().unwrap_or(&empty);
     let strategy = if status.strategy.is_empty() { String::new() } else { format!(", strategy {}", status.strategy) };
-    let by = if spec.requested_by.is_empty() { "nobody named" } else { &spec.requested_by };
+    let by = if spec.requested_by.is_empty() { "unknown" } else { &spec.requested_by };
     let why = if spec.reason.is_empty() { String::new() } else { format!(": {}", spec.reason) };
     let context = format!(
-        "node {}, scope {}{strategy}, action {}, {}, asked by {by}{why}",
+        "node {}, scope {}{strategy}, action {}, {}, requested by {by}{why}",
         spec.node_name, spec.scope, spec.action, spec.trigger
     );
     let _ = write!(text, "\n  {}\n", style.dim(&sanitize(&context)));
@@ -134,15 +133,15 @@ fn section(text: &mut String, title: &str, rows: &[Vec<String>]) {
 fn push_next_steps(text: &mut String, record: &Maintenance, status: &MaintenanceStatus) {
     let wanted = next_steps(record, status);
     if wanted.is_empty() {
-        text.push_str("\nneeds you: no\n");
+        text.push_str("\naction required: none\n");
     } else {
         let rows: Vec<_> =
             wanted.into_iter().map(|(command, what)| vec![sanitize(&command), what.to_owned()]).collect();
-        section(text, "needs you", &rows);
+        section(text, "action required", &rows);
     }
 }
 
-/// The commands that help now, and what each does.
+/// Returns the commands that apply now, each with a description.
 fn next_steps(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'static str)> {
     let name = record.metadata.name.as_deref().unwrap_or_default();
     let node = &record.spec.node_name;
@@ -151,53 +150,59 @@ fn next_steps(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, 
     if kured::still_holds_lock(record) {
         wanted.push((
             "maint lock show".to_owned(),
-            "kured's lock stays ours until kured has asked again and heard no; no other node starts",
+            "maint keeps kured's lock until it has denied kured's next query; no other node starts",
         ));
     }
     if status.halted_since.is_some() {
-        wanted.push(("maint unhalt".to_owned(), "everything is halted"));
+        wanted.push(("maint unhalt".to_owned(), "all runs are halted"));
     }
     match phase {
         Phase::Held if status.outcome == Outcome::NodeOnHold.as_str() => {
-            wanted.push((format!("maint release {node}"), "end the hold: it is proven anew and goes on"));
+            wanted.push((
+                format!("maint release {node}"),
+                "remove the hold; the node is verified again and the run continues",
+            ));
         }
         Phase::Held => {
             wanted.extend(explain(status));
             if status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty()) {
-                wanted.push(("maint matrix".to_owned(), "ask every path again"));
+                wanted.push(("maint matrix".to_owned(), "check all paths again"));
             }
             let retries = maint_core::plan::can_retry(record);
             wanted.push((
                 format!("maint resume {name}"),
-                if retries { "retry the action" } else { "verify again now, go on when green" },
+                if retries { "retry the action" } else { "verify again, and continue on success" },
             ));
-            wanted.push((format!("maint resume {name} --accept"), "go on as if green"));
-            wanted.push((format!("maint cancel {name} --accept"), "uncordon unproven and end it"));
+            wanted.push((format!("maint resume {name} --accept"), "continue without verification"));
+            wanted.push((format!("maint cancel {name} --accept"), "uncordon without verification and end the run"));
         }
         _ if waits_for_done(record) => {
-            wanted.push((format!("maint done {name}"), "once you have acted on the node"));
+            wanted.push((format!("maint done {name}"), "run this after you have performed the action"));
         }
         Phase::Pending | Phase::Failed => wanted.extend(explain(status)),
         Phase::Succeeded if status.node.as_ref().is_some_and(|node| node.was_unschedulable) => {
-            wanted.push((format!("kubectl uncordon {node}"), "it was cordoned before; storage heals only then"));
+            wanted.push((
+                format!("kubectl uncordon {node}"),
+                "the node was cordoned before the run; storage recovers only after the uncordon",
+            ));
         }
         _ => {}
     }
     wanted
 }
 
-/// The runbook of what it ended or waits for.
+/// Returns the `maint explain` command for the outcome, or else for the first blocking finding.
 fn explain(status: &MaintenanceStatus) -> Option<(String, &'static str)> {
     let of_findings = status.findings.iter().find(|finding| matches!(finding.status.as_str(), "block" | "unknown"));
     let reason = status.outcome.parse::<Reason>().ok().or_else(|| of_findings?.reason.parse().ok())?;
-    Some((format!("maint explain {reason}"), "what it means and what helps"))
+    Some((format!("maint explain {reason}"), "show the cause and the remedy"))
 }
 
 fn node(text: &mut String, status: &MaintenanceStatus) {
     let Some(node) = &status.node else { return };
     let change = |before: &str, after: &str| match (before == after, after.is_empty()) {
         (_, true) => sanitize(before),
-        (true, _) => format!("{} (the same)", sanitize(before)),
+        (true, _) => format!("{} (unchanged)", sanitize(before)),
         _ => format!("{} -> {}", sanitize(before), sanitize(after)),
     };
     let mut rows = vec![
@@ -205,7 +210,7 @@ fn node(text: &mut String, status: &MaintenanceStatus) {
         vec!["kernel".to_owned(), change(&node.kernel_before, &node.kernel_after)],
     ];
     if node.was_unschedulable {
-        rows.push(vec!["cordon".to_owned(), "was there before; it stays".to_owned()]);
+        rows.push(vec!["cordon".to_owned(), "set before the run; left in place".to_owned()]);
     }
     section(text, "node", &rows);
 }
@@ -223,7 +228,7 @@ fn timeline(text: &mut String, record: &Maintenance, status: &MaintenanceStatus)
             };
             vec![
                 sanitize(entry.at.as_str()),
-                format!("+{}", length(seconds)),
+                format!("+{}", duration(seconds)),
                 sanitize(entry.phase.as_str()),
                 sanitize(&entry.message),
             ]
@@ -238,14 +243,14 @@ fn findings(text: &mut String, title: &str, findings: &[FindingRecord], style: S
     }
     let _ = write!(text, "\n{title}\n");
     for finding in findings {
-        // A word that this version does not know is never fine.
+        // A status that this version does not know is shown as unknown, never as a pass.
         let mark = style.mark(finding.status.parse().unwrap_or(Status::Unknown));
         let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
         let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.message);
         let _ = writeln!(text, "  {mark} {}", sanitize(&sentence));
-        // The whole story names every object.
+        // Unlike the summaries, this output lists every object.
         for one in &finding.evidence {
-            let seen = format!("{}: {} is {}, wanted {}", one.object, one.field, one.value, one.wanted);
+            let seen = format!("{}: {} is {}, expected {}", one.object, one.field, one.value, one.wanted);
             let _ = writeln!(text, "      {}", sanitize(&seen));
         }
         for line in findings::from_record(finding).iter().flat_map(findings::remedy_lines) {
@@ -256,13 +261,14 @@ fn findings(text: &mut String, title: &str, findings: &[FindingRecord], style: S
 
 fn progress(text: &mut String, status: &MaintenanceStatus) {
     if let Some(drain) = &status.drain {
-        let line = format!("{} pods planned, {} evicted, {} left", drain.planned, drain.evicted, drain.left);
+        let planned = maint_core::text::count(drain.planned, "pod");
+        let line = format!("{planned} planned, {} evicted, {} remaining", drain.evicted, drain.left);
         let waiting = drain.waiting.iter().map(|pod| vec![sanitize(pod)]);
         section(text, "drain", &std::iter::once(vec![line]).chain(waiting).collect::<Vec<_>>());
     }
     if let Some(matrix) = &status.matrix {
-        let after = if matrix.after.is_empty() { "not swept yet" } else { &matrix.after };
-        let line = format!("{} before, {after} after", matrix.before);
+        let after = if matrix.after.is_empty() { "not checked yet" } else { &matrix.after };
+        let line = format!("before: {}, after: {after}", matrix.before);
         let broken = matrix.broken.iter().map(|path| vec![sanitize(path)]);
         section(text, "matrix", &std::iter::once(vec![sanitize(&line)]).chain(broken).collect::<Vec<_>>());
     }
@@ -274,7 +280,7 @@ fn progress(text: &mut String, status: &MaintenanceStatus) {
     }
 }
 
-/// What people said in the record.
+/// Prints the operator commands and overrides in the spec.
 fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
     let commands =
         [("resume", &spec.resume), ("cancel", &spec.cancel), ("claimed", &spec.claimed), ("done", &spec.action_done)];
@@ -283,7 +289,7 @@ fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
         .filter_map(|(what, command)| {
             let command = command.as_ref()?;
             let how = match (command.accept, command.failed) {
-                (true, _) => ", accepting it unproven",
+                (true, _) => ", accepted without verification",
                 (_, true) => ", as failed",
                 _ => "",
             };
@@ -300,7 +306,7 @@ fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
     if let Some(newer) = &spec.superseded_by {
         rows.push(vec!["superseded".to_owned(), String::new(), sanitize(&format!("by {newer}"))]);
     }
-    section(text, "words", &rows);
+    section(text, "operator commands", &rows);
 }
 
 pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
@@ -312,9 +318,13 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
                 .iter()
                 .map(|pending| {
                     if pending.given_up {
-                        format!("{} given up", pending.receiver)
+                        format!("gave up on {}", pending.receiver)
                     } else {
-                        format!("{} waits after {} tries", pending.receiver, pending.attempts)
+                        format!(
+                            "{} pending after {}",
+                            pending.receiver,
+                            maint_core::text::count(pending.attempts, "attempt")
+                        )
                     }
                 })
                 .collect();
@@ -324,7 +334,7 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
             }
             parts.extend(waiting);
             if parts.is_empty() {
-                parts.push("not delivered to anybody".to_owned());
+                parts.push("not delivered to any receiver".to_owned());
             }
             if !entry.last_error.is_empty() {
                 parts.push(entry.last_error.clone());
@@ -337,7 +347,7 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
             ]
         })
         .collect();
-    section(text, "messages", &rows);
+    section(text, "notifications", &rows);
 }
 
 #[cfg(test)]
@@ -358,9 +368,9 @@ mod tests {
             move |status: &mut MaintenanceStatus| status.message = text
         };
         let rows = vec![
-            ("no leader", no_leader, "– worker2-x7k2m PENDING: no leader has taken it yet"),
-            ("in flight", record("Draining", message("m")), "– worker2-x7k2m DRAINING since 00:10:00 (01:20:00Z): m"),
-            ("over", record("Succeeded", message("9/9")), "√ worker2-x7k2m SUCCEEDED: 9/9"),
+            ("no leader", no_leader, "– worker2-x7k2m PENDING: waiting for a leader to pick it up"),
+            ("in flight", record("Draining", message("m")), "– worker2-x7k2m DRAINING for 10m (01:20:00Z): m"),
+            ("succeeded", record("Succeeded", message("9/9")), "√ worker2-x7k2m SUCCEEDED: 9/9"),
             (
                 "with a warning",
                 record("Succeeded", |status| status.warnings = vec!["w".into()]),
@@ -369,7 +379,7 @@ mod tests {
             (
                 "held",
                 record("Held", |status| status.outcome = "NodeNotBack".into()),
-                "× worker2-x7k2m HELD (NodeNotBack) since 00:10:00 (01:20:00Z)",
+                "× worker2-x7k2m HELD (NodeNotBack) for 10m (01:20:00Z)",
             ),
             (
                 "failed",
@@ -380,7 +390,7 @@ mod tests {
             (
                 "a phase of a later version",
                 record("Resting", |_| {}),
-                "× worker2-x7k2m in phase `Resting`, which this version does not know since 00:10:00 (01:20:00Z)",
+                "× worker2-x7k2m in phase `Resting` (unknown to this version) for 10m (01:20:00Z)",
             ),
         ];
         for (row, run, wanted) in rows {
@@ -412,20 +422,20 @@ mod tests {
         let mut when_broken = vec!["maint explain KubeletUnreachable", "maint matrix"];
         when_broken.extend(resume);
         let rows: Vec<(&str, Maintenance, Vec<&str>)> = vec![
-            ("held by a red path", record("Held", broken), when_broken),
+            ("held by a broken path", record("Held", broken), when_broken),
             ("held, no runbook", record("Held", |s| s.outcome = "NodeNotBack".into()), resume.to_vec()),
             ("on hold", record("Held", |s| s.outcome = "NodeOnHold".into()), vec!["maint release worker2"]),
-            ("a person acts", external, vec!["maint done worker2-x7k2m"]),
-            ("he said so", done, vec![]),
-            ("a program acts", program, vec![]),
+            ("external action pending", external, vec!["maint done worker2-x7k2m"]),
+            ("external action done", done, vec![]),
+            ("a command performs the action", program, vec![]),
             ("halted", record("Draining", |s| s.halted_since = Some("t".into())), vec!["maint unhalt"]),
             (
-                "their cordon",
+                "cordoned before the run",
                 record("Succeeded", |s| s.node = Some(NodeRecord { was_unschedulable: true, ..Default::default() })),
                 vec!["kubectl uncordon worker2"],
             ),
-            ("fine", record("Succeeded", |_| {}), vec![]),
-            ("on its way", record("Draining", |_| {}), vec![]),
+            ("succeeded", record("Succeeded", |_| {}), vec![]),
+            ("in progress", record("Draining", |_| {}), vec![]),
         ];
         for (row, run, wanted) in rows {
             assert_eq!(commands(&run), wanted, "{row}");
@@ -458,7 +468,7 @@ mod tests {
                     object: "worker1 -> worker2".into(),
                     field: "dial".into(),
                     value: "502".into(),
-                    wanted: "whole".into(),
+                    wanted: "reachable".into(),
                 }],
             }];
             status.drain = Some(DrainRecord { planned: 12, evicted: 12, ..DrainRecord::default() });
@@ -477,33 +487,33 @@ mod tests {
         run.spec.cancel =
             Some(OperatorCommand { by: "ben".into(), at: "2026-11-30T01:21:00Z".into(), ..OperatorCommand::default() });
         let wanted = "\
-× worker2-x7k2m HELD (KubeletUnreachable) since 00:10:00 (01:20:00Z): worker1 cannot reach the kubelet of worker2
-  node worker2, scope reboot, strategy drain, action pod, manual, asked by anna@desk: kernel update
+× worker2-x7k2m HELD (KubeletUnreachable) for 10m (01:20:00Z): worker1 cannot reach the kubelet of worker2
+  node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk: kernel update
 
-needs you
-  maint explain KubeletUnreachable     what it means and what helps
-  maint matrix                         ask every path again
-  maint resume worker2-x7k2m           verify again now, go on when green
-  maint resume worker2-x7k2m --accept  go on as if green
-  maint cancel worker2-x7k2m --accept  uncordon unproven and end it
+action required
+  maint explain KubeletUnreachable     show the cause and the remedy
+  maint matrix                         check all paths again
+  maint resume worker2-x7k2m           verify again, and continue on success
+  maint resume worker2-x7k2m --accept  continue without verification
+  maint cancel worker2-x7k2m --accept  uncordon without verification and end the run
 
 node
   boot ID  b1 -> b2
-  kernel   6.8 (the same)
+  kernel   6.8 (unchanged)
 
 timeline
-  2026-11-30T01:20:00Z  +00:20:00  Held  red
+  2026-11-30T01:20:00Z  +20m  Held  red
 
 findings
   × kubelet-reachability (KubeletUnreachable): 1 of 9
-      worker1 -> worker2: dial is 502, wanted whole
+      worker1 -> worker2: dial is 502, expected reachable
       maint explain KubeletUnreachable
 
 drain
-  12 pods planned, 12 evicted, 0 left
+  12 pods planned, 12 evicted, 0 remaining
 
 matrix
-  9/9 before, 8/9 after
+  before: 9/9, after: 8/9
   a
 
 dns
@@ -514,14 +524,14 @@ dns
   2026-11-30T01:10:20Z  1 ready
   2026-11-30T01:10:30Z  counted until here
 
-words
+operator commands
   cancel  2026-11-30T01:21:00Z  by ben
 
 warnings
   odd
 
-messages
-  2026-11-30T01:20:00Z  critical  held  delivered to slack; hook waits after 2 tries
+notifications
+  2026-11-30T01:20:00Z  critical  held  delivered to slack; hook pending after 2 attempts
 ";
         assert_eq!(details(&run, Style::PLAIN, at("01:30:00")), wanted);
     }
@@ -531,7 +541,7 @@ messages
         let mut run = record("Pending", |_| {});
         run.status = None;
         let text = details(&run, Style::PLAIN, at("01:30:00"));
-        assert!(text.ends_with("asked by anna@desk: kernel update\n\nneeds you: no\n"), "{text}");
+        assert!(text.ends_with("requested by anna@desk: kernel update\n\naction required: none\n"), "{text}");
         let document = serde_json::to_value(RunDocument::new(&run, at("01:30:00"))).expect("JSON");
         assert_eq!(document["kind"], "MaintenanceResult");
         assert_eq!(document["metadata"]["name"], "worker2-x7k2m");

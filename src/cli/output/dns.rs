@@ -1,18 +1,21 @@
-//! DNS over a run, as lines of its story and of a window's report.
+//! Formats a run's DNS statistics for its details and for the window report.
 
 use maint_core::api::record::{DnsEvent, DnsRecord};
 use maint_core::text::sanitize;
 
-/// All figures in one line.
+/// All statistics in one line.
 pub(super) fn summary(dns: &DnsRecord) -> String {
     let unwatched = match dns.unwatched_seconds {
         0 => String::new(),
-        seconds => format!("; not watched for {seconds} s, in which a short gap may have been missed"),
+        seconds => format!(
+            "; not observed for {}, so a short outage may have been missed",
+            maint_core::text::duration(seconds)
+        ),
     };
     format!("{dns}, {} change{}{unwatched}", dns.changes, if dns.changes == 1 { "" } else { "s" })
 }
 
-/// The figures, then the events.
+/// The statistics, followed by the events.
 pub(super) fn rows(dns: &DnsRecord) -> Vec<Vec<String>> {
     let event = |event: &DnsEvent| match event.ready {
         None => format!("{}  unknown", event.at),
@@ -23,6 +26,6 @@ pub(super) fn rows(dns: &DnsRecord) -> Vec<Vec<String>> {
     if dns.events_left_out > 0 {
         lines.insert(DnsRecord::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
     }
-    lines.extend(dns.counted_until.iter().map(|until| format!("{until}  counted until here")));
+    lines.extend(dns.counted_until.iter().map(|until| format!("{until}  end of measurement")));
     std::iter::once(summary(dns)).chain(lines).map(|line| vec![sanitize(&line)]).collect()
 }

@@ -1,4 +1,4 @@
-//! The answer of `maint doctor`.
+//! The output of `maint doctor`.
 
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Reason, Status, Verdict, names};
@@ -10,10 +10,10 @@ use super::check::Origin;
 use super::style::Style;
 use super::text::push;
 
-/// Pieces of evidence that text shows an answer; all of them are in the JSON.
+/// Maximum evidence lines per finding in text output. The JSON contains all of them.
 const EVIDENCE_LINES: usize = 5;
 
-/// The whole answer.
+/// The output of `maint doctor`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DoctorReport {
@@ -21,41 +21,41 @@ pub struct DoctorReport {
     pub api_version: &'static str,
     /// `DoctorReport`
     pub kind: &'static str,
-    /// When it was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The time that everything was judged at.
+    /// The evaluation time.
     pub now: Timestamp,
     /// Where the facts came from.
     pub source: Origin,
-    /// The worst answer.
+    /// The worst result.
     pub verdict: Verdict,
     /// The families in order.
     pub checks: Vec<CheckReport>,
 }
 
-/// One family.
+/// The results of one family of checks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckReport {
     /// Its id.
     pub id: FamilyId,
-    /// What it looks at.
+    /// What it checks.
     pub doc: &'static str,
     /// What it found.
     pub findings: Vec<FindingReport>,
 }
 
-/// One answer.
+/// One finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FindingReport {
-    /// How it is.
+    /// The status.
     pub status: Status,
-    /// The reason, where there is a runbook.
+    /// The reason, if it has a runbook.
     pub reason: Option<Reason>,
-    /// A sentence.
+    /// A description for users.
     pub message: String,
-    /// What it was seen on.
+    /// The supporting evidence.
     pub evidence: Vec<Evidence>,
     /// What to do.
     pub remedy: Vec<String>,
@@ -72,7 +72,7 @@ impl From<CheckResult> for FindingReport {
 }
 
 impl DoctorReport {
-    /// Builds the report from what the families answered.
+    /// Builds the report from each family's findings.
     #[must_use]
     pub fn new(
         generated_at: Timestamp,
@@ -110,13 +110,13 @@ impl DoctorReport {
     }
 }
 
-/// The text of a visit.
+/// Renders the report as text.
 #[must_use]
 pub fn doctor(report: &DoctorReport, style: Style) -> String {
     let mut text = format!("{}\n", headline(report, style));
     let now = report.now.strftime("%Y-%m-%dT%H:%M:%SZ");
     let source = &report.source;
-    let context = format!("{} {}, judged at {now} ({})", source.kind, source.name, source.clock.describe());
+    let context = format!("{} {}, evaluated at {now} ({})", source.kind, source.name, source.clock.describe());
     push(&mut text, &format!("  {}", style.dim(&sanitize(&context))));
     for check in &report.checks {
         push(&mut text, "");
@@ -142,14 +142,14 @@ fn headline(report: &DoctorReport, style: Style) -> String {
         Verdict::Clear => (Status::Pass, "READY"),
     };
     let parts: Vec<String> = [
-        some(blocks, "thing to change", "things to change"),
-        some(unknowns, "not known", "not known"),
+        some(blocks, "problem", "problems"),
+        some(unknowns, "unknown", "unknown"),
         some(warnings, "warning", "warnings"),
     ]
     .into_iter()
     .flatten()
     .collect();
-    let summary = if parts.is_empty() { "nothing to change".to_owned() } else { parts.join(", ") };
+    let summary = if parts.is_empty() { "no problems found".to_owned() } else { parts.join(", ") };
     format!("{}: {summary}", style.status(status, label))
 }
 
@@ -162,7 +162,7 @@ fn push_finding(text: &mut String, finding: &FindingReport, style: Style) {
     }
     for evidence in finding.evidence.iter().take(EVIDENCE_LINES) {
         let Evidence { object, field, value, wanted } = evidence;
-        let line = sanitize(&format!("{object}: {field} is {value}, wanted {wanted}"));
+        let line = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
         push(text, &format!("{indent}{}", style.dim(&line)));
     }
     for remedy in &finding.remedy {
@@ -187,16 +187,16 @@ mod tests {
     #[test]
     fn verdict_is_the_worst_status() {
         let rows: [(&[Status], Verdict, &str); 6] = [
-            (&[Status::Pass, Status::NotApplicable], Verdict::Clear, "READY: nothing to change"),
+            (&[Status::Pass, Status::NotApplicable], Verdict::Clear, "READY: no problems found"),
             (&[Status::Warn, Status::Warn], Verdict::Clear, "READY: 2 warnings"),
-            (&[Status::Unknown], Verdict::Unknown, "UNKNOWN: 1 not known"),
+            (&[Status::Unknown], Verdict::Unknown, "UNKNOWN: 1 unknown"),
             (
                 &[Status::Unknown, Status::Block, Status::Warn],
                 Verdict::Blocked,
-                "NOT READY: 1 thing to change, 1 not known, 1 warning",
+                "NOT READY: 1 problem, 1 unknown, 1 warning",
             ),
-            (&[Status::Block, Status::Block], Verdict::Blocked, "NOT READY: 2 things to change"),
-            (&[], Verdict::Unknown, "UNKNOWN: nothing to change"),
+            (&[Status::Block, Status::Block], Verdict::Blocked, "NOT READY: 2 problems"),
+            (&[], Verdict::Unknown, "UNKNOWN: no problems found"),
         ];
         for (statuses, verdict, headline) in rows {
             let origin = Origin { kind: "dump", name: "d".into(), clock: Clock::Given };

@@ -1,17 +1,16 @@
-//! Past and present records, newest first.
+//! The output of `maint history`: past and current Maintenances, newest first.
 
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Lenient, Phase, Time, names};
-use maint_core::report::length;
-use maint_core::text::sanitize;
+use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::table::table;
 
-/// The answer of `maint history`: additive within `maint.dev/v1`.
+/// The output of `maint history`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct History {
@@ -19,19 +18,19 @@ pub struct History {
     pub api_version: &'static str,
     /// `History`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The records, newest first.
+    /// The Maintenances, newest first.
     pub items: Vec<HistoryEntry>,
-    /// How many older ones there are.
+    /// The number of older Maintenances that were omitted.
     pub left_out: usize,
 }
 
-/// One record in short.
+/// The summary of one Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HistoryEntry {
-    /// Name of the record.
+    /// The name of the Maintenance.
     pub name: String,
     /// The node.
     pub node: String,
@@ -41,18 +40,18 @@ pub struct HistoryEntry {
     pub created: Option<Timestamp>,
     /// The phase.
     pub phase: Lenient<Phase>,
-    /// Why it ended or waits.
+    /// Why it ended or is waiting.
     pub outcome: String,
-    /// Seconds from creation to the end; none while it is not over.
+    /// Seconds from creation to the end, or `None` if it has not ended.
     pub seconds: Option<i64>,
-    /// Who asked.
+    /// Who requested it.
     pub requested_by: String,
-    /// One sentence.
+    /// The status message.
     pub message: String,
 }
 
 impl History {
-    /// The newest `limit` records, of one node if it is named.
+    /// The newest `limit` Maintenances, optionally of one node only.
     #[must_use]
     pub fn new(records: &[Maintenance], node: Option<&str>, limit: usize, now: Timestamp) -> Self {
         let mut expected: Vec<&Maintenance> =
@@ -77,7 +76,7 @@ impl HistoryEntry {
     fn of(record: &Maintenance) -> Self {
         let phase = record.phase();
         let status = record.status.as_ref();
-        // A terminal phase is entered once, so its beginning is the end.
+        // The run ended when it entered its terminal phase.
         let ended = status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
         let seconds = match (ended.filter(|_| phase.is_terminal()), created(record)) {
             (Some(ended), Some(created)) => Some(ended.duration_since(created).as_secs().max(0)),
@@ -101,9 +100,10 @@ impl HistoryEntry {
 #[must_use]
 pub fn history(report: &History) -> String {
     if report.items.is_empty() {
-        return "no records\n".to_owned();
+        return "no maintenances found\n".to_owned();
     }
-    let mut rows = vec![["CREATED", "NAME", "NODE", "SCOPE", "RESULT", "TOOK", "MESSAGE"].map(str::to_owned).to_vec()];
+    let mut rows =
+        vec![["CREATED", "NAME", "NODE", "SCOPE", "RESULT", "DURATION", "MESSAGE"].map(str::to_owned).to_vec()];
     for item in &report.items {
         let result =
             if item.outcome.is_empty() { item.phase.to_string() } else { format!("{} ({})", item.phase, item.outcome) };
@@ -113,13 +113,13 @@ pub fn history(report: &History) -> String {
             sanitize(&item.node),
             sanitize(&item.scope),
             sanitize(&result),
-            item.seconds.map_or_else(|| "-".to_owned(), length),
+            item.seconds.map_or_else(|| "-".to_owned(), duration),
             sanitize(&item.message),
         ]);
     }
     let mut text = table(&rows);
     if report.left_out > 0 {
-        let _ = writeln!(text, "  and {} older ones: --limit shows more", report.left_out);
+        let _ = writeln!(text, "  and {} older: use --limit to show more", report.left_out);
     }
     text
 }
@@ -165,12 +165,12 @@ mod tests {
             named("c", "worker2", "Draining", "01:10:00"),
             named("d", "worker2", "Failed", "00:10:00"),
         ];
-        let expected = "  CREATED               NAME  NODE     SCOPE   RESULT     TOOK      MESSAGE
+        let expected = "  CREATED               NAME  NODE     SCOPE   RESULT     DURATION  MESSAGE
   2026-11-30T01:10:00Z  c     worker2  reboot  Draining   -         m
   2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  00:20:00  m
-  and 1 older ones: --limit shows more
+  and 1 older: use --limit to show more
 ";
         assert_eq!(history(&History::new(&records, None, 2, at("02:00:00"))), expected);
-        assert_eq!(history(&History::new(&[], None, 2, at("02:00:00"))), "no records\n");
+        assert_eq!(history(&History::new(&[], None, 2, at("02:00:00"))), "no maintenances found\n");
     }
 }

@@ -1,4 +1,4 @@
-//! The answer of `maint lock show`.
+//! The output of `maint lock show`.
 
 use jiff::Timestamp;
 use maint_core::api::{Status, names};
@@ -19,13 +19,13 @@ pub struct LockReport {
     pub api_version: &'static str,
     /// `LockReport`
     pub kind: &'static str,
-    /// When it was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The time that ages are counted to.
+    /// The time from which ages are measured.
     pub now: Timestamp,
     /// Where the facts came from.
     pub source: Origin,
-    /// The locks, in order of place; empty where kured is not installed.
+    /// The locks, ordered by location. Empty if kured is not installed.
     pub locks: Vec<LockEntryReport>,
 }
 
@@ -41,42 +41,42 @@ pub struct LockEntryReport {
     pub annotation: String,
     /// kured's `--concurrency`.
     pub concurrency: usize,
-    /// `single` or `multi`; none where it is free or cannot be read.
+    /// `single` or `multi`. `None` if the lock is free or unreadable.
     pub format: Option<&'static str>,
     /// Why it cannot be read.
     pub unreadable: Option<String>,
-    /// Whether kured's concurrency reads this format.
+    /// Whether the format matches kured's concurrency.
     pub format_fits: bool,
-    /// The value as it is.
+    /// The raw annotation value.
     pub text: Option<String>,
-    /// What kured does with it.
+    /// How the lock affects kured.
     pub consequence: String,
-    /// Who is in it.
+    /// The holders of the lock.
     pub holders: Vec<HolderReport>,
 }
 
 /// One holder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[allow(clippy::struct_excessive_bools, reason = "a document for programs: each is a question of its own")]
+#[allow(clippy::struct_excessive_bools, reason = "independent fields of the JSON output")]
 pub struct HolderReport {
     /// `nodeID`
     pub name: String,
     /// Whether there is such a node.
     pub node_exists: bool,
-    /// A node that is gone.
+    /// The holder is a node that no longer exists.
     pub ghost: bool,
-    /// Whether kured takes it for expired.
+    /// Whether kured considers the entry expired.
     pub expired: bool,
     /// When it was taken.
     pub created: Option<Timestamp>,
     /// `TTL` in seconds; 0 for never.
     pub ttl_seconds: i64,
-    /// What it says of the cordon before kured came.
+    /// Whether the node was cordoned before kured took the lock.
     pub unschedulable: Option<bool>,
-    /// It is one of maint's own.
+    /// The entry belongs to maint.
     pub ours: bool,
-    /// The record that it belongs to.
+    /// The Maintenance that it belongs to.
     pub record: Option<String>,
 }
 
@@ -125,11 +125,11 @@ impl From<Holder> for HolderReport {
     }
 }
 
-/// The text of the locks.
+/// Renders the report as text.
 #[must_use]
 pub fn lock(report: &LockReport, style: Style) -> String {
     if report.locks.is_empty() {
-        return "kured is not installed, and left no lock behind\n".to_owned();
+        return "kured is not installed, and no lock was found\n".to_owned();
     }
     let mut text = String::new();
     for (index, lock) in report.locks.iter().enumerate() {
@@ -150,7 +150,10 @@ pub fn lock(report: &LockReport, style: Style) -> String {
             push(&mut text, &format!("  {}", sanitize(&describe_holder(holder, report.now))));
         }
         if let Some(why) = &lock.unreadable {
-            push(&mut text, &format!("  it {}: {}", sanitize(why), sanitize(lock.text.as_deref().unwrap_or_default())));
+            push(
+                &mut text,
+                &format!("  the lock {}: {}", sanitize(why), sanitize(lock.text.as_deref().unwrap_or_default())),
+            );
         }
         push(&mut text, &format!("  {}", sanitize(&lock.consequence)));
         if let Some(command) = remedy(lock, report.locks.len() > 1) {
@@ -162,26 +165,27 @@ pub fn lock(report: &LockReport, style: Style) -> String {
 
 fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
     let who = match holder {
-        HolderReport { record: Some(record), .. } => format!("{}: the run {record} of maint", holder.name),
-        HolderReport { ours: true, .. } => format!("{}: a run of maint that is gone", holder.name),
-        HolderReport { ghost: true, .. } => format!("{}: a ghost, there is no such node", holder.name),
-        _ if holder.name == MANUAL => format!("{}: a person, by hand", holder.name),
+        HolderReport { record: Some(record), .. } => format!("{}: maint run {record}", holder.name),
+        HolderReport { ours: true, .. } => format!("{}: a maint run that no longer exists", holder.name),
+        HolderReport { ghost: true, .. } => format!("{}: a node that no longer exists", holder.name),
+        _ if holder.name == MANUAL => format!("{}: locked manually", holder.name),
         _ => format!("{}: node", holder.name),
     };
-    let age =
-        holder.created.map_or_else(|| ", no time given".to_owned(), |at| format!(", since {}", format_age(at, now)));
+    let age = holder
+        .created
+        .map_or_else(|| ", no creation time".to_owned(), |at| format!(", held since {}", format_age(at, now)));
     let expired = if holder.expired { ", expired" } else { "" };
     let cordoned = if holder.unschedulable == Some(true) { ", stays cordoned" } else { "" };
     format!("{who}{age}{expired}{cordoned}")
 }
 
-/// The command that frees it, where that is for a person to do.
+/// The command that releases the lock, if an operator needs to run it.
 fn remedy(lock: &LockEntryReport, several: bool) -> Option<String> {
     let which = if several { format!(" --daemon-set {}/{}", lock.namespace, lock.daemon_set) } else { String::new() };
     if lock.unreadable.is_some() || !lock.format_fits {
-        return Some(format!("to free it: maint lock release --garbage --yes{which}"));
+        return Some(format!("to release it: maint lock release --garbage --yes{which}"));
     }
     let stale = lock.holders.iter().find(|one| one.ghost || (one.ours && one.record.is_none()))?;
     let yes = if stale.ghost { "" } else { " --yes" };
-    Some(format!("to free it: maint lock release --holder {}{yes}{which}", stale.name))
+    Some(format!("to release it: maint lock release --holder {}{yes}{which}", stale.name))
 }

@@ -1,7 +1,7 @@
-//! The answer of `maint matrix`: which API server reaches which kubelet, as text and JSON.
+//! The output of `maint matrix` as text and JSON: which API server reaches which kubelet.
 //!
-//! The verdict comes first, then the table, then every pair that is not whole with what was answered, then whom to
-//! suspect. Nothing is restarted by maint, and the text says so.
+//! The text shows the verdict, the table, each failed path with its response, and the likely cause. It also states that
+//! maint restarts nothing.
 
 mod text;
 
@@ -20,19 +20,19 @@ use serde::Serialize;
 pub use text::{MatrixStyle, text};
 
 maint_core::api::names! {
-    /// What the matrix says as a whole.
+    /// The overall verdict of the matrix.
     MatrixVerdict, "matrix verdict", {
-        /// Every pair that was asked is whole, and every expected API server ready.
+        /// Every probed path is reachable, and every expected API server is ready.
         Healthy = "whole",
-        /// A pair is broken, a kubelet unhealthy, or an API server not ready.
+        /// A path is broken, a kubelet is unhealthy, or an API server is not ready.
         Broken = "broken",
-        /// Nothing is known to be broken, and something could not be judged.
+        /// Nothing is known to be broken, but at least one result is unknown.
         Unknown = "unknown",
     }
 }
 
 impl MatrixVerdict {
-    /// Exit code of the command line: 0 whole, 3 broken, 4 unknown.
+    /// The CLI exit code: 0 healthy, 3 broken, 4 unknown.
     #[must_use]
     pub const fn exit_code(self) -> u8 {
         match self {
@@ -43,24 +43,24 @@ impl MatrixVerdict {
     }
 }
 
-/// What is asked of a report: the sweeps, and what else is known.
+/// The input of a report: the sweeps and their context.
 #[derive(Debug, Clone, Copy)]
 pub struct Sweeps<'a> {
-    /// The expected API servers, as they answered in the last sweep.
+    /// The expected API servers and their readiness in the last sweep.
     pub api_servers: &'a Observation<Vec<ApiServer>>,
     /// The last sweep.
     pub matrix: &'a Observation<Matrix>,
     /// The sweeps before it, oldest first.
     pub earlier: &'a [Matrix],
-    /// Nodes, where they were read: whether they are Ready tells a dead kubelet from a tunnel.
+    /// The nodes, if they were read. Their readiness distinguishes a dead kubelet from a broken tunnel.
     pub nodes: &'a Listed<Node>,
-    /// The last full green sweep that the service remembers, in ConfigMap `maint-state`.
+    /// The last full sweep that passed, from ConfigMap `maint-state`.
     pub last_green: Option<&'a HealthyMatrix>,
-    /// Only this node's column, and its row if it runs an API server, are shown and judged.
+    /// Limits the report to this node's column, and to its row if it runs an API server.
     pub only: Option<&'a str>,
 }
 
-/// What an earlier sweep said by itself.
+/// The result of one earlier sweep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EarlierSweep {
     verdict: MatrixVerdict,
@@ -84,21 +84,21 @@ impl From<&MatrixReport> for EarlierSweep {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CellCounts {
-    /// Whole.
+    /// Reachable.
     pub green: usize,
     /// Broken.
     pub broken: usize,
-    /// The kubelet is not healthy, or refuses the API server.
+    /// The kubelet is unhealthy or rejects the API server.
     pub unhealthy: usize,
-    /// The API server itself does not answer.
+    /// The API server does not respond.
     pub server_down: usize,
-    /// Not judged.
+    /// The result is unknown.
     pub unknown: usize,
-    /// Pairs of the matrix that this sweep did not ask.
+    /// Paths that this sweep did not probe.
     pub not_asked: usize,
 }
 
-/// The answer of `maint matrix`: additive within `maint.dev/v1`.
+/// The output of `maint matrix`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MatrixReport {
@@ -106,47 +106,47 @@ pub struct MatrixReport {
     pub api_version: &'static str,
     /// `MatrixReport`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The cluster that was asked: kubeconfig context and server.
+    /// The cluster: kubeconfig context and server.
     pub source: String,
-    /// The worst of all.
+    /// The worst result.
     pub verdict: MatrixVerdict,
     /// Cells by verdict.
     pub counts: CellCounts,
-    /// The expected API servers and what each said to `/readyz`.
+    /// The expected API servers and their `/readyz` responses.
     pub api_servers: Vec<ApiServer>,
     /// Columns: nodes by name.
     pub nodes: Vec<String>,
-    /// The cells that were asked, rows first; none if there was no sweep.
+    /// The probed cells, row by row. Empty if there was no sweep.
     pub cells: Vec<Cell>,
-    /// When the sweep began.
+    /// When the sweep started.
     pub swept_at: Option<Timestamp>,
-    /// How it was asked; none if there was no sweep.
+    /// The probe that was used, or `None` if there was no sweep.
     pub probe: Option<Probe>,
-    /// What a green sweep does not prove here.
+    /// What a passed sweep does not verify in this cluster.
     pub caveats: Vec<String>,
     /// Why there are no API servers or no cells.
     pub problems: Vec<String>,
-    /// What is wrong in one word.
+    /// The failure pattern.
     pub shape: Shape,
-    /// What is wrong, worst first, and whom to suspect.
+    /// The problems and their likely causes, worst first.
     pub suspects: Vec<Problem>,
-    /// Sweeps that this answer rests on. Every one of them counts for the verdict.
+    /// The number of sweeps in this report. All of them affect the verdict.
     pub sweeps: usize,
-    /// Only this node's pairs were asked for.
+    /// Only this node's paths were requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// The last full green sweep that the service remembers.
+    /// The last full sweep that passed, as stored by the service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_green: Option<HealthyMatrix>,
 }
 
-/// Pairs that text spells out; all of them are in the JSON.
+/// Maximum number of paths in text output. The JSON contains all of them.
 const MAX_PATH_LINES: usize = 30;
 
 impl MatrixReport {
-    /// Makes the report.
+    /// Builds the report.
     #[must_use]
     pub fn new(sweeps: &Sweeps<'_>, source: String, generated_at: Timestamp) -> Self {
         let mut problems = Vec::new();
@@ -168,7 +168,7 @@ impl MatrixReport {
         });
         let swept_at = sweeps.matrix.known().map(|matrix| matrix.swept_at);
         if problems.is_empty() && matrix.cells.is_empty() {
-            problems.push("no pair was asked".to_owned());
+            problems.push("no path was probed".to_owned());
         }
         let counts = count(&matrix.cells, path_count(&matrix, sweeps.only, &api_servers));
         let was_broken = suspects.iter().any(Problem::is_broken);
@@ -196,7 +196,7 @@ impl MatrixReport {
         }
     }
 
-    /// Takes from a report over several sweeps what comes and goes. The verdict stays that of the last sweep.
+    /// Adopts the flapping paths from a report over several sweeps. The verdict stays that of the last sweep.
     #[must_use]
     pub fn with_flapping_of(mut self, several: Self) -> Self {
         if several.suspects.iter().any(|suspect| suspect.flapping) {
@@ -205,7 +205,8 @@ impl MatrixReport {
         self
     }
 
-    /// Lets earlier sweeps count: the worst verdict of all is the answer. What the last sweep does not show is told.
+    /// Includes earlier sweeps in the verdict, which becomes the worst of all. Adds a problem if an earlier sweep was
+    /// worse.
     #[must_use]
     pub fn with_earlier_sweeps(mut self, past: &[EarlierSweep]) -> Self {
         let severity = |verdict: MatrixVerdict| match verdict {
@@ -222,7 +223,7 @@ impl MatrixReport {
     }
 }
 
-/// A sweep without the pairs that have no end on the node.
+/// The sweep without the paths that neither start nor end on `node`.
 fn filter_by_node(matrix: &Matrix, node: Option<&str>, servers: Option<&Vec<ApiServer>>) -> Matrix {
     let mut matrix = matrix.clone();
     if let Some(node) = node {
@@ -237,7 +238,7 @@ fn runs_on(servers: Option<&Vec<ApiServer>>, server: &str, node: &str) -> bool {
     found.is_some_and(|known| known.node.as_deref() == Some(node))
 }
 
-/// How many pairs there are to ask.
+/// The number of paths to probe.
 fn path_count(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> usize {
     let Some(node) = only else { return matrix.servers.len() * matrix.nodes.len() };
     let rows = matrix.servers.iter().filter(|server| runs_on(Some(servers), server, node)).count();
@@ -254,13 +255,13 @@ fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagno
     diagnose(&cells, &Context { ready, histories: courses, partial })
 }
 
-/// The value, or why there is none among the problems.
+/// The observed value. If there is none, adds the cause to `problems`.
 fn known<'a, T>(observation: &'a Observation<T>, what: &str, problems: &mut Vec<String>) -> Option<&'a T> {
     match observation {
         Observation::Known { value, .. } => return Some(value),
         Observation::Failed { kind, detail, .. } => problems.push(format!("{kind}: {detail}")),
         Observation::Absent { .. } => problems.push(format!("{what}: absent")),
-        Observation::NotAsked => problems.push(format!("{what}: not asked")),
+        Observation::NotAsked => problems.push(format!("{what}: not requested")),
     }
     None
 }
@@ -296,8 +297,8 @@ fn verdict(counts: &CellCounts, servers: &[ApiServer], problems: &[String], was_
     }
 }
 
-/// What changed from one sweep to the next, a line each: `s1 -> s2 was green, is broken: detail`. At most
-/// `PAIR_LINES` of them.
+/// The changes between two sweeps, one per line: `s1 -> s2 was green, is now broken: detail`. Lists at most
+/// `MAX_PATH_LINES`.
 #[must_use]
 pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
     let old: BTreeMap<(&str, &str), CellVerdict> =
@@ -306,8 +307,8 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
     for cell in &after.cells {
         let was = old.get(&(cell.server.as_str(), cell.node.as_str()));
         if was != Some(&cell.verdict) {
-            let was = was.map_or("not asked", |verdict| verdict.as_str());
-            let line = format!("{} -> {} was {was}, is {}: {}", cell.server, cell.node, cell.verdict, cell.detail);
+            let was = was.map_or("not probed", |verdict| verdict.as_str());
+            let line = format!("{} -> {} was {was}, is now {}: {}", cell.server, cell.node, cell.verdict, cell.detail);
             lines.push(sanitize(&line));
         }
     }
@@ -316,12 +317,12 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         let state = |readiness: &Readiness| match readiness {
             Readiness::Ready => "ready",
             Readiness::NotReady { .. } => "not ready",
-            Readiness::Unreachable { .. } => "not answering",
-            Readiness::Unknown { .. } => "not known",
+            Readiness::Unreachable { .. } => "unreachable",
+            Readiness::Unknown { .. } => "unknown",
         };
         let (was, is) = (was.map_or("not expected", state), state(&server.readiness));
         if was != is {
-            lines.push(sanitize(&format!("API server {} was {was}, is {is}", server.name)));
+            lines.push(sanitize(&format!("API server {} was {was}, is now {is}", server.name)));
         }
     }
     if before.problems != after.problems {
@@ -330,7 +331,7 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
     let more = lines.len().saturating_sub(MAX_PATH_LINES);
     lines.truncate(MAX_PATH_LINES);
     if more > 0 {
-        lines.push(format!("and {more} more changes"));
+        lines.push(format!("and {}", maint_core::text::count(more, "more change")));
     }
     lines
 }

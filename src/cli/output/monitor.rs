@@ -1,4 +1,4 @@
-//! The service's post-check or sweep on a terminal: the verdict, what was found, who was told.
+//! Text output of a post-check or sweep by the service: the verdict, the findings and the notifications.
 
 use jiff::Timestamp;
 use maint_core::api::record::{FindingRecord, MaintenanceReport};
@@ -23,18 +23,19 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     };
     let mut context = vec![name.to_owned()];
     context
-        .extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("begun {} ago", format_age(at.0, now))));
+        .extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("started {} ago", format_age(at.0, now))));
     context.extend(status.made_at.instant().map(|at| format!("last changed {} ago", format_age(at, now))));
-    context.extend(check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("turns red at {at}")));
+    context.extend(check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("deadline {at}")));
     let mut text = String::new();
     push(&mut text, &format!("{} {}", style.status(severity, word), sanitize(&status.message)));
     push(&mut text, &format!("  {}\n", style.dim(&sanitize(&context.join(", ")))));
     push_lines(&mut text, &check.findings.iter().map(line).collect::<Vec<_>>(), style, now);
     if report.spec.kind == ReportKind::PostCheck.as_str() && severity != Status::Pass && !check.routine {
         let remedy = match acceptance(report) {
-            Some(word) => format!("{} accepted it at {}, so it stops no run: {}", word.by, word.at, word.reason),
+            Some(word) => format!("accepted by {} at {}, so it does not block runs: {}", word.by, word.at, word.reason),
             None => format!(
-                "it clears by itself once all is whole; to let runs start before: maint report {name} --accept WHY"
+                "this resolves by itself when all checks pass; to allow runs before then: maint report {name} \
+                 --accept REASON"
             ),
         };
         push(&mut text, &format!("\n{}", sanitize(&remedy)));
@@ -43,7 +44,7 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     text
 }
 
-/// Words of another version are shown as unknown, with their sentence.
+/// Converts a stored finding. A status from another version is shown as unknown, with its message.
 fn line(stored: &FindingRecord) -> LineReport {
     LineReport {
         id: sanitize(&stored.gate),

@@ -1,4 +1,4 @@
-//! The answer of `maint plan`: what would be done with a node, or which node comes next.
+//! Output of `maint plan`: what a run would do on a node, or which node is next.
 
 mod text;
 
@@ -14,7 +14,7 @@ use super::check::{Origin, SkippedSource};
 
 pub use text::{order, plan};
 
-/// What both answers say of themselves.
+/// Fields shared by [`PlanReport`] and [`PlanOrderReport`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanHeader {
@@ -22,20 +22,20 @@ pub struct PlanHeader {
     pub api_version: &'static str,
     /// `PlanReport` or `PlanOrderReport`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The instant that the cluster was judged at.
+    /// The time at which the cluster was evaluated.
     pub now: Timestamp,
-    /// The instant that windows, halt and holds were judged at, if another one.
+    /// The time at which windows, the halt and holds were evaluated, if it differs from `now`.
     pub at: Option<Timestamp>,
     /// Where the facts came from.
     pub source: Origin,
-    /// What this input could not answer. It does not count for the verdict.
+    /// Sources that this input does not provide. They do not affect the verdict.
     pub not_asked: Vec<SkippedSource>,
 }
 
 impl PlanHeader {
-    /// What both answers say of themselves.
+    /// Creates the header. The report that embeds it sets `kind`.
     #[must_use]
     pub fn new(
         generated_at: Timestamp,
@@ -56,71 +56,71 @@ impl PlanHeader {
     }
 }
 
-/// What would be done with one node: additive within `maint.dev/v1`.
+/// The plan for one node. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanReport {
-    /// When, where from.
+    /// The evaluation time and source.
     #[serde(flatten)]
     pub head: PlanHeader,
     /// The node.
     pub node: String,
-    /// May it begin, and would it end?
+    /// Whether a run could start and complete.
     pub verdict: Verdict,
-    /// The verdict in words.
+    /// The verdict as a message.
     pub message: String,
     /// Name of the scope.
     pub scope: String,
-    /// What follows for pods.
+    /// How pods are handled.
     pub strategy: Strategy,
-    /// Why this strategy, in a few words.
+    /// Why this strategy was chosen.
     pub strategy_reason: String,
-    /// Who makes the node go down.
+    /// The action that takes the node down.
     pub acts: ActionChoice,
-    /// Who asks.
+    /// What triggers the run.
     pub trigger: Trigger,
-    /// The record that waits.
+    /// Name of the node's pending Maintenance, if any.
     pub wish: Option<String>,
-    /// A run of the node that is at work.
+    /// The node's run in progress, if any.
     pub in_flight: Option<InFlight>,
-    /// What the gates say.
+    /// Summary of the gate results.
     pub gates: GatesReport,
-    /// When it would begin.
+    /// When the run would start.
     pub begins: StartTime,
-    /// The drain; none with strategy cordon-only.
+    /// The drain plan; `None` with strategy cordon-only.
     pub drain: Option<Drain>,
-    /// What could not be read, and what is not said for want of it.
+    /// What could not be read, and what the plan omits as a result.
     pub unread: Vec<String>,
-    /// What would be done, in this order.
+    /// The steps of the run, in order.
     pub steps: Vec<Step>,
-    /// Seconds that a whole run is expected to take, by the configuration.
+    /// The configured expected duration of a run, in seconds.
     pub expected_duration_seconds: i64,
     #[serde(skip)]
     status: Status,
 }
 
-/// What the gates say, in short.
+/// Summary of the gate results.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GatesReport {
-    /// Of the gates alone.
+    /// The verdict of the gates alone.
     pub verdict: Verdict,
-    /// How many pass or do not apply.
+    /// Number of gates that pass or do not apply.
     pub fine: usize,
-    /// How many warn.
+    /// Number of gates that warn.
     pub warnings: usize,
-    /// Those that block or could not be judged.
+    /// Findings that block or are unknown.
     pub stopping: Vec<FindingReport>,
-    /// The command that shows all of them.
+    /// The command that shows all findings.
     pub command: String,
 }
 
 impl PlanReport {
-    /// Builds the report. `command` shows what every gate says.
+    /// Builds the report. `command` is the command that shows all findings.
     #[must_use]
     pub fn new(head: PlanHeader, preview: Preview, command: String, expected_duration_seconds: i64) -> Self {
         let (status, message) = headline(&preview);
-        // Without `..`, so that a new field cannot be forgotten.
+        // No `..`, so that a new field causes a compile error here.
         let Preview {
             node,
             verdict,
@@ -168,75 +168,75 @@ impl PlanReport {
     }
 }
 
-/// Which node comes next: additive within `maint.dev/v1`.
+/// The order in which nodes would be maintained. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanOrderReport {
-    /// When, where from.
+    /// The evaluation time and source.
     #[serde(flatten)]
     pub head: PlanHeader,
-    /// The worst answer over all nodes.
+    /// The worst verdict of all nodes.
     pub verdict: Verdict,
-    /// Whether the nodes wish a reboot; else none does, and these are all that there are.
+    /// Whether the listed nodes requested a reboot. If none did, all nodes are listed.
     pub wished: bool,
-    /// Why it is not known who wishes a reboot.
+    /// Why the reboot requests could not be determined.
     pub unknown: Option<String>,
-    /// The node that the leader's pod runs on, which comes last; none where that is not known.
+    /// The node that runs the leader's pod and therefore goes last; `None` if unknown.
     pub leader: Option<String>,
-    /// What is at work already.
+    /// Runs in progress.
     pub in_flight: Vec<InFlight>,
-    /// The first one that nothing stops.
+    /// The first node that is not blocked.
     pub next: Option<String>,
-    /// In the order in which they would be taken.
+    /// The nodes, in the order in which they would start.
     pub nodes: Vec<PlanOrderEntry>,
-    /// How many nodes are begun with in one window.
+    /// Maximum number of nodes that start in one window.
     pub max_nodes_per_window: u32,
-    /// The arguments that ask the same question of one node, each with a blank before it.
+    /// Arguments that repeat this query for one node, each preceded by a space.
     pub arguments: String,
 }
 
-/// One node of the order.
+/// One node in the order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanOrderEntry {
     /// The node.
     pub node: String,
-    /// May it begin, and would it end?
+    /// Whether a run could start and complete.
     pub verdict: Verdict,
-    /// The verdict in words.
+    /// The verdict as a message.
     pub message: String,
-    /// Who or what wishes it.
+    /// The source of the reboot request.
     pub wish: Option<String>,
-    /// Since when.
+    /// When the reboot was requested.
     pub since: Option<Timestamp>,
-    /// Why it is maintained.
+    /// Name of the scope.
     pub scope: String,
-    /// What follows for pods.
+    /// How pods are handled.
     pub strategy: Strategy,
-    /// Its drain in short; none with strategy cordon-only.
+    /// Summary of the drain; `None` with strategy cordon-only.
     pub drain: Option<DrainSummary>,
     #[serde(skip)]
     status: Status,
 }
 
-/// A drain in one line.
+/// Summary of a drain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DrainSummary {
-    /// How many pods go.
+    /// Number of pods to evict.
     pub pods: usize,
-    /// In how many waves.
+    /// Number of waves.
     pub waves: usize,
-    /// How many never go.
+    /// Number of pods that can never be evicted.
     pub never: usize,
-    /// Seconds that it will take, where nothing blocks it.
+    /// Estimated duration in seconds, if nothing blocks the drain.
     pub estimate_seconds: Option<i64>,
-    /// In words.
+    /// The summary as a message.
     pub message: String,
 }
 
 impl PlanOrderReport {
-    /// Builds the report from the candidates and what would be done with each of them, in the same order.
+    /// Builds the report from the candidates and their previews, which must be in the same order.
     #[must_use]
     pub fn new(
         head: PlanHeader,
@@ -249,7 +249,7 @@ impl PlanOrderReport {
         let Candidates { nodes, requested: wished, unknown, in_flight } = candidates;
         let nodes: Vec<PlanOrderEntry> =
             nodes.into_iter().zip(previews).map(|(candidate, preview)| entry(candidate, preview)).collect();
-        // No node at all proves nothing, and who wishes a reboot may be somebody else.
+        // The verdict is at best unknown if there are no nodes or the reboot requests could not be determined.
         let known = if unknown.is_some() || nodes.is_empty() { Verdict::Unknown } else { Verdict::Clear };
         Self {
             head: PlanHeader { kind: "PlanOrderReport", ..head },
@@ -293,10 +293,10 @@ fn entry(candidate: Candidate, preview: Preview) -> PlanOrderEntry {
     }
 }
 
-/// What comes of it, without the node's name, and its colour.
+/// Returns the status and the verdict line, without the node name.
 fn headline(preview: &Preview) -> (Status, String) {
     let of = |status: Status| preview.findings.iter().filter(move |finding| finding.status == status);
-    // What the drain says of its pods is not said once more by its gates.
+    // Skip the gates whose findings the drain plan already reports.
     let covered_by_drain = |gate: GateId| matches!(gate, GateId::DisruptionBudgets | GateId::Workloads);
     let planned = match &preview.drain {
         Some(Drain::Planned(plan)) => Some(plan),
@@ -304,15 +304,14 @@ fn headline(preview: &Preview) -> (Status, String) {
     };
     let never = planned.map_or(0, |plan| plan.never.len());
     let (status, mut line) = if let Some(run) = &preview.in_flight {
-        (Status::Block, format!("IN FLIGHT: {} is {}", run.record, run.phase))
+        (Status::Block, format!("IN PROGRESS: {} is {}", run.record, run.phase))
     } else if never > 0 {
-        let verb = if never == 1 { "goes" } else { "go" };
         let others: Vec<String> = of(Status::Block)
             .filter(|finding| !covered_by_drain(finding.gate))
             .map(|finding| format!("{} ({})", finding.gate, finding.reason))
             .collect();
         let also = if others.is_empty() { String::new() } else { format!("; also blocked by {}", others.join(", ")) };
-        (Status::Block, format!("BLOCKED: it cannot be drained, {} never {verb}{also}", count(never, "pod")))
+        (Status::Block, format!("BLOCKED: cannot drain, {} can never be evicted{also}", count(never, "pod")))
     } else if let Some(first) = of(Status::Block).next() {
         let (others, unknown) = (of(Status::Block).count() - 1, of(Status::Unknown).count());
         let more = if others > 0 { format!(", {others} more") } else { String::new() };
@@ -323,13 +322,13 @@ fn headline(preview: &Preview) -> (Status, String) {
         let more = if others > 0 { format!(", {others} more") } else { String::new() };
         (Status::Unknown, format!("UNKNOWN because of {} ({}){more}", first.gate, first.reason))
     } else if preview.verdict == Verdict::Unknown {
-        (Status::Unknown, format!("UNKNOWN because of its pods ({})", Reason::ObservationFailed))
+        (Status::Unknown, format!("UNKNOWN because its pods could not be read ({})", Reason::ObservationFailed))
     } else {
         let held = planned.map_or(0, |plan| plan.budgets_with(drain::BudgetVerdict::Now).count());
         let waits = match held {
             0 => String::new(),
-            1 => ", but 1 budget allows no eviction now".to_owned(),
-            _ => format!(", but {held} budgets allow no eviction now"),
+            1 => ", but 1 disruption budget currently allows no eviction".to_owned(),
+            _ => format!(", but {held} disruption budgets currently allow no eviction"),
         };
         (if held > 0 { Status::Warn } else { Status::Pass }, format!("CLEAR for {}{waits}", preview.scope.name))
     };

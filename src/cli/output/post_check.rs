@@ -1,39 +1,38 @@
-//! The answer of `maint post-check`, as text, Markdown and JSON.
+//! Output of `maint post-check` as text, Markdown and JSON.
 //!
-//! The verdict comes first, then what is worst with the command that helps, what is fine in a line each, and what this
-//! input could not answer.
+//! The verdict comes first. Failed checks follow, worst first and each with a command that explains it. Passed checks
+//! and unavailable sources come last.
 
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Moment, Reason, Status, Verdict, names};
 use maint_core::post_check::{CheckEntry, PostCheck, ids};
-use maint_core::report::length;
-use maint_core::text::sanitize;
+use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
 use super::style::Style;
 use super::text::{format_age, push, push_not_checked};
 
-/// Pieces of evidence that text shows a line; all of them are in the JSON.
+/// Maximum evidence lines per check in the text output. The JSON has all of them.
 const EVIDENCE_LINES: usize = 5;
 
-/// How the waiting went.
+/// How long the post-check waited for the cluster to settle.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct WaitSummary {
-    /// How long it was looked, in seconds.
+    /// How long the cluster was polled, in seconds.
     pub seconds: u64,
-    /// How long it had to be well without a break, in seconds.
+    /// How long the checks had to pass without interruption, in seconds.
     pub settle_seconds: u64,
-    /// How long it has been well without a break, in seconds; none if it is not well.
+    /// How long the checks have passed without interruption, in seconds; `None` if they do not pass.
     pub clear_seconds: Option<u64>,
-    /// It was well for long enough; true also where it was asked once.
+    /// Whether the checks passed for long enough. Also true for a single evaluation.
     pub settled: bool,
 }
 
-/// The whole answer: additive within `maint.dev/v1`.
+/// The result of a post-check. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostCheckReport {
@@ -41,51 +40,51 @@ pub struct PostCheckReport {
     pub api_version: &'static str,
     /// `PostCheckReport`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
-    /// The instant of the last look.
+    /// The time of the last poll.
     pub now: Timestamp,
     /// Where the facts came from.
     pub source: Origin,
-    /// Blocks win over unknowns. Clear, but not for long enough, is told by `waited`.
+    /// Blocked takes precedence over unknown. `waited` shows whether a clear verdict lasted long enough.
     pub verdict: Verdict,
-    /// The nodes that were asked for; all if there is none.
+    /// The selected nodes; empty means all nodes.
     pub nodes: Vec<String>,
-    /// How the waiting went.
+    /// How long the post-check waited.
     pub waited: WaitSummary,
-    /// What was looked at, worst first.
+    /// The checks, worst first.
     pub lines: Vec<LineReport>,
-    /// What this input could not answer. It does not count for the verdict.
+    /// Sources that this input does not provide. They do not affect the verdict.
     pub not_asked: Vec<SkippedSource>,
 }
 
-/// One line.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LineReport {
-    /// Id of the gate, or of what is no gate.
+    /// ID of the gate, or of a check that is not a gate.
     pub id: String,
-    /// How it is.
+    /// The status of the check.
     pub status: Status,
-    /// The one reason.
+    /// The machine-readable reason.
     pub reason: Reason,
-    /// A sentence.
+    /// The human-readable message.
     pub message: String,
-    /// What it was seen on.
+    /// The evidence for the result.
     pub evidence: Vec<Evidence>,
-    /// How many pieces of evidence were left out.
+    /// Number of omitted evidence entries.
     pub evidence_left_out: usize,
-    /// Since when it is so, where the API tells.
+    /// When the condition started, if the API reports it.
     pub since: Option<Timestamp>,
-    /// Until when it waits for something that comes by itself.
+    /// When the wait ends, for a condition that resolves by itself.
     pub until: Option<Timestamp>,
-    /// The command that explains the reason; none for what is fine.
+    /// The command that explains the reason; `None` if the check passed.
     pub hint: Option<String>,
 }
 
 impl From<CheckEntry> for LineReport {
     fn from(line: CheckEntry) -> Self {
-        // Without `..`, so that a new field cannot be forgotten.
+        // No `..`, so that a new field causes a compile error here.
         let CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until } = line;
         let hint = (!is_passing(status)).then(|| format!("maint explain {reason}"));
         Self { id: id.to_owned(), status, reason, message, evidence, evidence_left_out, since, until, hint }
@@ -97,7 +96,7 @@ const fn is_passing(status: Status) -> bool {
 }
 
 impl PostCheckReport {
-    /// Makes the report of the last look.
+    /// Builds the report from the last poll.
     #[must_use]
     pub fn new(
         check: PostCheck,
@@ -126,7 +125,7 @@ impl PostCheckReport {
         self.lines.iter().filter(|line| line.status == status).count()
     }
 
-    /// `BLOCKED`, and the rest of the first line.
+    /// Returns the status, the verdict label (such as `BLOCKED`) and the rest of the first line.
     fn headline(&self) -> (Status, &'static str, String) {
         let first = |status: Status| {
             let line = self.lines.iter().find(|line| line.status == status);
@@ -151,17 +150,18 @@ impl PostCheckReport {
                 (Status::Unknown, "UNKNOWN", format!("because of {}", first(Status::Unknown)))
             }
             Verdict::Clear if !self.waited.settled => {
-                let so_far = self.waited.clear_seconds.unwrap_or_default();
-                let summary = format!("but only for {so_far} s, wanted {} s", self.waited.settle_seconds);
+                let so_far = maint_core::text::duration(self.waited.clear_seconds.unwrap_or_default());
+                let required = maint_core::text::duration(self.waited.settle_seconds);
+                let summary = format!("for only {so_far}, expected {required}");
                 (Status::Warn, "CLEAR", summary)
             }
             Verdict::Clear => {
-                let fine = self.count(Status::Pass) + self.count(Status::Warn);
-                let held = match self.waited.clear_seconds {
-                    Some(seconds) if seconds > 0 => format!(", and they held for {seconds} s"),
+                let passed = maint_core::text::count(self.count(Status::Pass) + self.count(Status::Warn), "check");
+                let stable = match self.waited.clear_seconds {
+                    Some(seconds) if seconds > 0 => format!(", stable for {}", maint_core::text::duration(seconds)),
                     _ => String::new(),
                 };
-                (Status::Pass, "CLEAR", format!("{fine} things that were looked at hold{held}"))
+                (Status::Pass, "CLEAR", format!("{passed} passed{stable}"))
             }
         };
         match self.count(Status::Warn) {
@@ -178,17 +178,17 @@ impl PostCheckReport {
         let now = self.now.strftime("%Y-%m-%dT%H:%M:%SZ");
         let waited = match self.waited.seconds {
             0 => String::new(),
-            seconds => format!(", looked for {seconds} s"),
+            seconds => format!(", polled for {}", maint_core::text::duration(seconds)),
         };
         let nodes = if self.nodes.is_empty() { String::new() } else { format!(", nodes {}", self.nodes.join(", ")) };
-        format!("{} {}, judged at {now} ({}){waited}{nodes}", source.kind, source.name, source.clock.describe())
+        format!("{} {}, evaluated at {now} ({}){waited}{nodes}", source.kind, source.name, source.clock.describe())
     }
 }
 
-/// What maint does about it, at the end of what is not well.
-const NOTHING_DONE: &str = "nothing was restarted, uncordoned or written: maint only reports, a person decides";
+/// The last line of a report that is not clear.
+const NOTHING_DONE: &str = "maint only reports problems; nothing was restarted, uncordoned or written";
 
-/// The text.
+/// Renders the report as text.
 #[must_use]
 pub fn post_check(report: &PostCheckReport, style: Style) -> String {
     let (status, label, summary) = report.headline();
@@ -205,7 +205,7 @@ pub fn post_check(report: &PostCheckReport, style: Style) -> String {
     text
 }
 
-/// A line for each, and below what is not fine its evidence and the command that helps.
+/// Prints one line per check. A check that did not pass is followed by its evidence and hint.
 pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, now: Timestamp) {
     let width = ids().into_iter().map(str::len).max().unwrap_or_default();
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
@@ -217,7 +217,7 @@ pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, 
             continue;
         }
         for Evidence { object, field, value, wanted } in line.evidence.iter().take(EVIDENCE_LINES) {
-            let seen = sanitize(&format!("{object}: {field} is {value}, wanted {wanted}"));
+            let seen = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
             push(text, &format!("{indent}{}", style.dim(&seen)));
         }
         let left_out = line.evidence.len().saturating_sub(EVIDENCE_LINES) + line.evidence_left_out;
@@ -230,20 +230,20 @@ pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, 
     }
 }
 
-/// Since when, or until when.
+/// Returns the message suffix that gives the age of the condition and the end of its wait.
 fn timing(line: &LineReport, now: Timestamp) -> String {
     let mut summary = String::new();
     if let (Some(instant), false) = (line.since, is_passing(line.status)) {
-        let _ = write!(summary, ", since {}", format_age(instant, now));
+        let _ = write!(summary, ", for {}", format_age(instant, now));
     }
     if let Some(until) = line.until.filter(|until| *until >= now) {
         let left = until.duration_since(now).as_secs();
-        let _ = write!(summary, "; it waits until {} (in {})", until.strftime("%H:%M:%SZ"), length(left));
+        let _ = write!(summary, "; waiting until {} (in {})", until.strftime("%H:%M:%SZ"), duration(left));
     }
     summary
 }
 
-/// The same as Markdown, for a ticket or a chat.
+/// Renders the report as Markdown, for a ticket or a chat.
 #[must_use]
 pub fn post_check_markdown(report: &PostCheckReport) -> String {
     let (_, label, summary) = report.headline();
@@ -252,7 +252,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
     push(&mut text, "");
     push(&mut text, &escape_markdown(&report.context()));
     push(&mut text, "");
-    push(&mut text, "| | what | answer |");
+    push(&mut text, "| | check | result |");
     push(&mut text, "|---|---|---|");
     for line in &report.lines {
         let reason = if is_passing(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
@@ -262,7 +262,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
         push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));
     }
     for entry in &report.not_asked {
-        push(&mut text, &format!("| – | {} | not asked: {} |", entry.source, entry.what));
+        push(&mut text, &format!("| – | {} | not checked: {} |", entry.source, entry.what));
     }
     if report.verdict != Verdict::Clear {
         push(&mut text, "");
@@ -271,7 +271,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
     text
 }
 
-/// Text of the cluster that makes no table, link, tag or heading of its own.
+/// Escapes text from the cluster so that it cannot form a Markdown table, link, tag or heading.
 fn escape_markdown(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in sanitize(text).chars() {

@@ -1,4 +1,4 @@
-//! The cluster on one screen: halt, leader, nodes, runs.
+//! Output of `maint status`: the halt, the leader, the nodes and the runs.
 
 mod context;
 mod open_reports;
@@ -21,40 +21,41 @@ use super::style::Style;
 use super::table::table;
 use super::text::{format_age, push_grouped};
 
-/// What the screen is made of.
+/// The input of a status report.
 #[derive(Debug, Clone, Copy)]
 pub struct StatusInput<'a> {
-    /// Where it was read from, for people.
+    /// Human-readable description of the data source.
     pub source: &'a str,
-    /// The settings of this machine: maint's own namespace, and from which age the leader's Lease is not renewed.
+    /// The local settings. They provide maint's namespace and the duration of the leader's Lease.
     pub settings: &'a Settings,
-    /// Whether those settings were given, so that windows and mode are told: the defaults are nobody's.
+    /// Whether the user supplied the settings. If not, windows and mode are omitted, because the leader may not use the
+    /// defaults.
     pub configured: bool,
-    /// Nodes, maint's ConfigMaps, records and reports, and the DaemonSets that kured's lock is on.
+    /// Nodes, maint's ConfigMaps, Maintenances and reports, and the DaemonSets that carry kured's lock.
     pub facts: &'a Facts,
-    /// The leader's Lease; absent where there is none.
+    /// The leader's Lease; absent if it does not exist.
     pub lease: &'a Observation<Lease>,
-    /// The records that are not over.
+    /// The Maintenances that have not finished.
     pub records: &'a Observation<Vec<Maintenance>>,
-    /// Records that are there and cannot be understood, and why.
+    /// One error for each Maintenance that cannot be parsed.
     pub malformed_records: &'a [String],
 }
 
 maint_core::api::names! {
-    /// The screen in one word.
+    /// The overall status.
     StatusVerdict, "verdict", {
-        /// All was read, and nothing is held.
+        /// Everything was read, and no run is held.
         Fine = "fine",
-        /// A part could not be read, and nothing is held as far as known.
+        /// Some data could not be read, and no run is known to be held.
         Unknown = "unknown",
-        /// A post-check is red or a pair is broken, and nothing is held.
+        /// A post-check failed or a path is broken, and no run is held.
         Broken = "broken",
-        /// A run is held: a person is needed.
+        /// A run is held and needs operator action.
         Held = "held",
     }
 }
 
-/// The answer of `maint status`: additive within `maint.dev/v1`.
+/// The result of `maint status`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusReport {
@@ -62,41 +63,41 @@ pub struct StatusReport {
     pub api_version: &'static str,
     /// `StatusReport`
     pub kind: &'static str,
-    /// When this document was made; ages are counted to it.
+    /// When this document was generated. Ages are relative to this time.
     pub generated_at: Timestamp,
-    /// Where it was read from.
+    /// The data source.
     pub source: String,
     /// maint's own namespace.
     pub namespace: String,
-    /// The screen in one word.
+    /// The overall status.
     pub verdict: StatusVerdict,
-    /// The halt, if there is one that is not over.
+    /// The active halt, if any.
     pub halt: Option<Halt>,
-    /// Who leads; none where nobody does or it could not be read.
+    /// The leader; `None` if the Lease is absent or could not be read.
     pub leader: Option<Leader>,
-    /// Windows and mode by the configuration that was given; none where none was.
+    /// Windows and mode from the supplied configuration; `None` if there is none.
     pub windows: Option<WindowsReport>,
-    /// kured's locks; empty where kured is not installed, or they could not be read.
+    /// kured's locks; empty if kured is not installed or they could not be read.
     pub locks: Vec<LockEntryReport>,
     /// Post-checks and sweeps that are not clear, worst first.
     pub reports: Vec<open_reports::ReportRow>,
-    /// The nodes, in the order of the API's list.
+    /// The nodes, in the order returned by the API server.
     pub nodes: Vec<NodeRow>,
-    /// The runs: held ones first, then in flight, then pending.
+    /// The runs: held ones first, then in progress, then pending.
     pub runs: Vec<RunRow>,
-    /// What could not be read or understood, and why.
+    /// What could not be read or parsed, and why.
     pub unread: Vec<String>,
 }
 
-/// Who leads.
+/// The current leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Leader {
-    /// `spec.holderIdentity` of the Lease; empty: released.
+    /// `spec.holderIdentity` of the Lease; empty if the Lease was released.
     pub holder: String,
-    /// Its last renewal.
+    /// The time of the last renewal.
     pub renewed: Option<Timestamp>,
-    /// Renewed within the Lease's duration, by this machine's clock.
+    /// Whether the Lease was renewed within its duration, according to the local clock.
     pub alive: bool,
 }
 
@@ -104,51 +105,51 @@ pub struct Leader {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeRow {
-    /// Its name.
+    /// The node name.
     pub name: String,
-    /// Condition Ready: True, False, Unknown; empty where there is none.
+    /// Status of the Ready condition: True, False or Unknown. Empty if the condition is missing.
     pub ready: String,
-    /// Who cordoned it; none if it is not cordoned.
+    /// Who cordoned the node; `None` if it is not cordoned.
     pub cordoned_by: Option<String>,
-    /// Who holds it, until when and why; none if nobody does.
+    /// Owner, expiry and reason of the hold; `None` if the node is not on hold.
     pub hold: Option<String>,
-    /// `yes`, `no` (booted since), `never`, or `unreadable`.
+    /// Whether the node is verified: `yes`, `no` (booted since), `never` or `unreadable`.
     pub proven: &'static str,
 }
 
-/// A run that is not over.
+/// A run that has not finished.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunRow {
-    /// Name of the record.
+    /// Name of the Maintenance.
     pub name: String,
     /// The node.
     pub node: String,
     /// The phase.
     pub phase: Lenient<Phase>,
-    /// Of an unattended wish that gates do not stop: its place in line, from 1.
+    /// Queue position, starting at 1, of an unattended request that is not blocked.
     pub place: Option<usize>,
-    /// Of an unattended wish: whether gates stop it, so that those behind it go first.
+    /// Whether gates block this unattended request, so that later requests go first.
     pub passed_over: bool,
-    /// Since when.
+    /// When the current step started.
     pub since: Option<Timestamp>,
-    /// Until when at most.
+    /// The deadline of the current step.
     pub deadline: Option<Timestamp>,
-    /// One sentence.
+    /// The status message.
     pub message: String,
-    /// What stops it, worst first, as `maint check` tells it.
+    /// The blocking findings, worst first, in the format of `maint check`.
     pub why_not: Vec<FindingReport>,
 }
 
 impl StatusReport {
-    /// Puts the screen together.
+    /// Builds the report.
     #[must_use]
     pub fn new(input: &StatusInput<'_>, now: Timestamp) -> Self {
         let mut unread = Vec::new();
         let halt = halt(input, now, &mut unread);
         let leader = leader(input, now, &mut unread);
         let none = Vec::new();
-        if let Some(why) = read_error("records", input.records) {
+        if let Some(why) = read_error("Maintenances", input.records) {
             unread.push(why);
         }
         unread.extend(input.malformed_records.iter().cloned());
@@ -159,7 +160,7 @@ impl StatusReport {
         let places = context::queue_positions(records);
         let mut runs: Vec<(u8, RunRow)> =
             records.iter().map(|record| (phase_rank(record.phase()), run(record, &places))).collect();
-        // Those in line in their order, then those that are passed over.
+        // Queued requests come first, in order, followed by skipped ones.
         let rank = |run: &RunRow| (run.passed_over, run.place);
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
         let held = records.iter().any(|record| record.phase() == Phase::Held);
@@ -187,11 +188,11 @@ impl StatusReport {
     }
 }
 
-/// Why a source says nothing; none where it was read, or is not there.
+/// Describes why a source could not be read. Returns `None` if it was read or is absent.
 fn read_error<T>(what: &str, observation: &Observation<T>) -> Option<String> {
     match observation {
         Observation::Known { .. } | Observation::Absent { .. } => None,
-        Observation::NotAsked => Some(format!("{what}: not asked")),
+        Observation::NotAsked => Some(format!("{what}: not queried")),
         Observation::Failed { kind, detail, .. } => Some(format!("{what} ({kind}): {detail}")),
     }
 }
@@ -206,7 +207,7 @@ fn halt(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Op
         Item::Malformed(bad) if bad.object.ends_with(&format!("/{map}")) => Some(bad),
         _ => None,
     }) {
-        unread.push(format!("halt: {bad}; it counts as halted"));
+        unread.push(format!("halt: {bad}; treated as halted"));
         return None;
     }
     let control = input.facts.config_maps.good().find(|one| one.metadata.name == map)?;
@@ -215,7 +216,7 @@ fn halt(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Op
         Ok(halt) => (!is_expired(halt.until, now)).then_some(halt),
         Err(error) => {
             let place = format!("ConfigMap {}/{map}", input.settings.namespace);
-            unread.push(format!("halt: {place} {error}; it counts as halted until `maint unhalt`"));
+            unread.push(format!("halt: {place} {error}; treated as halted until `maint unhalt`"));
             None
         }
     }
@@ -257,11 +258,11 @@ fn cordoned_by(node: &Node, records: &[Maintenance]) -> Option<String> {
     }
     let manager = node.unschedulable_manager.as_deref();
     let own = node.owner().filter(|_| manager == Some(names::FIELD_MANAGER));
-    let Some(owner) = own else { return Some(manager.unwrap_or("somebody").to_owned()) };
+    let Some(owner) = own else { return Some(manager.unwrap_or("unknown").to_owned()) };
     let record = records.iter().find(|record| record.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));
     Some(match record.and_then(|record| record.metadata.name.as_ref()) {
         Some(name) => name.clone(),
-        None => format!("maint, for a run that is over ({})", owner.maintenance),
+        None => format!("maint, for a finished run ({})", owner.maintenance),
     })
 }
 
@@ -273,7 +274,7 @@ fn hold(node: &Node, now: Timestamp) -> Option<String> {
             let until = hold.until.map(|until| format!(" until {until}")).unwrap_or_default();
             Some(format!("{}{until}: {}", hold.by, hold.reason))
         }
-        Err(_) => Some("unreadable: it counts as on hold".to_owned()),
+        Err(_) => Some("unreadable, treated as on hold".to_owned()),
     }
 }
 
@@ -305,12 +306,13 @@ fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
         passed_over: context::is_skipped(record),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),
-        message: status.map_or_else(|| "no leader has taken it yet".to_owned(), |status| status.message.clone()),
+        message: status
+            .map_or_else(|| "waiting for a leader to pick it up".to_owned(), |status| status.message.clone()),
         why_not: findings.filter(|finding| finding.status >= Status::Unknown).collect(),
     }
 }
 
-/// The screen as text: the verdict first.
+/// Renders the report as text, starting with the verdict.
 #[must_use]
 pub fn status(report: &StatusReport, style: Style) -> String {
     let mut text = String::new();
@@ -324,7 +326,7 @@ pub fn status(report: &StatusReport, style: Style) -> String {
     );
     if let Some(halt) = &report.halt {
         let until = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
-        let line = format!("halted by {} since {}, {until}: {}", halt.by, format_age(halt.since, now), halt.reason);
+        let line = format!("halted by {} for {}, {until}: {}", halt.by, format_age(halt.since, now), halt.reason);
         let _ = writeln!(text, "\n{} {}", style.mark(Status::Warn), sanitize(&line));
     }
     let (severity, line) = leader_line(report);
@@ -356,23 +358,23 @@ fn headline(report: &StatusReport) -> (Status, String) {
     let pending = of(&|run| run.phase == Phase::Pending);
     let moving = of(&|run| run.phase != Phase::Held && run.phase != Phase::Pending);
     if !held.is_empty() {
-        return (Status::Block, format!("HELD {}: a person is needed, nothing else starts", held.join(", ")));
+        return (Status::Block, format!("HELD {}: operator action required; no other run starts", held.join(", ")));
     }
     if let Some(row) = report.reports.iter().find(|row| row.status == Status::Block) {
-        return (Status::Block, format!("NOT WHOLE: maint report {}", row.name));
+        return (Status::Block, format!("UNHEALTHY: maint report {}", row.name));
     }
     if !report.unread.is_empty() {
-        return (Status::Unknown, "UNKNOWN: parts could not be read".to_owned());
+        return (Status::Unknown, "UNKNOWN: some data could not be read".to_owned());
     }
     if let Some(halt) = &report.halt {
         return (Status::Warn, format!("HALTED by {}: {}", halt.by, halt.reason));
     }
     if !report.leader.as_ref().is_some_and(|leader| leader.alive) {
-        return (Status::Warn, "NO LEADER: nothing starts or goes on".to_owned());
+        return (Status::Warn, "NO LEADER: no run starts or continues".to_owned());
     }
     match (moving.is_empty(), pending.len()) {
-        (false, _) => (Status::Pass, format!("AT WORK on {}", moving.join(", "))),
-        (true, 0) => (Status::Pass, "IDLE: no run, no wish".to_owned()),
+        (false, _) => (Status::Pass, format!("IN PROGRESS on {}", moving.join(", "))),
+        (true, 0) => (Status::Pass, "IDLE: no runs or requests".to_owned()),
         (true, _) => (Status::Pass, format!("WAITING: {} to be maintained", pending.join(", "))),
     }
 }
@@ -383,7 +385,7 @@ fn leader_line(report: &StatusReport) -> (Status, String) {
         None if report.unread.iter().any(|why| why.starts_with("leader")) => {
             (Status::Unknown, "leader: could not be read".to_owned())
         }
-        None => (Status::Warn, "leader: none, nobody ever led here; is `maint serve` deployed?".to_owned()),
+        None => (Status::Warn, "leader: none has ever been elected; is `maint serve` deployed?".to_owned()),
         Some(Leader { holder, renewed, .. }) if holder.is_empty() => {
             let when = renewed.map(|at| format!(", released {} ago", format_age(at, now))).unwrap_or_default();
             (Status::Warn, format!("leader: none{when}"))
@@ -391,15 +393,14 @@ fn leader_line(report: &StatusReport) -> (Status, String) {
         Some(Leader { holder, renewed, alive }) => {
             let when =
                 renewed.map_or_else(|| "never renewed".to_owned(), |at| format!("renewed {} ago", format_age(at, now)));
-            let (severity, dead) =
-                if *alive { (Status::Pass, "") } else { (Status::Warn, ": it does not lead any more") };
+            let (severity, dead) = if *alive { (Status::Pass, "") } else { (Status::Warn, " (Lease expired)") };
             (severity, format!("leader: {holder}, {when}{dead}"))
         }
     }
 }
 
 fn node_table(nodes: &[NodeRow]) -> String {
-    let mut rows = vec![["NAME", "READY", "CORDONED-BY", "HOLD", "PROVEN"].map(str::to_owned).to_vec()];
+    let mut rows = vec![["NAME", "READY", "CORDONED-BY", "HOLD", "VERIFIED"].map(str::to_owned).to_vec()];
     for node in nodes {
         let ready = match node.ready.as_str() {
             "True" => "yes",
@@ -425,7 +426,7 @@ fn runs(text: &mut String, report: &StatusReport, style: Style) {
     }
     let now = report.generated_at;
     let queued = report.runs.iter().filter(|run| run.place.is_some()).count();
-    let mut rows = vec![["RUN", "NODE", "PHASE", "SINCE", "DEADLINE", "MESSAGE"].map(str::to_owned).to_vec()];
+    let mut rows = vec![["RUN", "NODE", "PHASE", "AGE", "DEADLINE", "MESSAGE"].map(str::to_owned).to_vec()];
     for run in &report.runs {
         rows.push(vec![
             sanitize(&run.name),
@@ -439,17 +440,17 @@ fn runs(text: &mut String, report: &StatusReport, style: Style) {
     let _ = write!(text, "\n{}", table(&rows));
     let blocked = report.runs.iter().filter(|run| !run.why_not.is_empty());
     let blocked: Vec<NodeFindings<'_>> = blocked.map(|run| (run.node.as_str(), run.why_not.iter().collect())).collect();
-    push_grouped(text, &blocked, |node| format!("{} is held up by", sanitize(node)), style, now);
+    push_grouped(text, &blocked, |node| format!("{} is blocked by", sanitize(node)), style, now);
     if let Some(held) = report.runs.iter().find(|run| run.phase == Phase::Held) {
         let _ = writeln!(text, "\n  maint show {}", sanitize(&held.name));
     }
 }
 
-/// The phase, with the place in line of a wish.
+/// Returns the phase, with the queue position for a request.
 fn phase_cell(run: &RunRow, queued: usize) -> String {
     match (run.place, run.passed_over) {
-        (Some(place), _) => format!("{}, {place} of {queued} in line", run.phase),
-        (None, true) => format!("{}, passed over", run.phase),
+        (Some(place), _) => format!("{}, {place} of {queued} in queue", run.phase),
+        (None, true) => format!("{}, skipped", run.phase),
         (None, false) => run.phase.to_string(),
     }
 }

@@ -1,9 +1,9 @@
-//! Marks and colours. A mark is always there, so that colour alone never tells anything.
+//! Status marks and colors. Every status has a mark, so the output never depends on color alone.
 
 use anstyle::AnsiColor;
 use maint_core::api::Status;
 
-/// Which marks a terminal can show.
+/// The set of marks that a terminal can display.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Glyphs {
     /// `√ ‼ × ? –`
@@ -12,20 +12,20 @@ pub enum Glyphs {
     Ascii,
 }
 
-/// How text is painted.
+/// Output style for terminal text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Style {
-    /// The marks.
+    /// The set of marks to use.
     pub glyphs: Glyphs,
-    /// Whether colours are wanted: a terminal, and nobody said no.
+    /// Whether to use colors: the output is a terminal and the user has not disabled them.
     pub color: bool,
 }
 
 impl Style {
-    /// Marks in Unicode, no colour: what a pipe gets.
+    /// Unicode marks without color, as used for a pipe.
     pub const PLAIN: Self = Self { glyphs: Glyphs::Unicode, color: false };
 
-    /// The mark of a status, padded to the width of its kind and coloured.
+    /// Returns the mark of a status, colored and padded to [`Self::mark_width`].
     #[must_use]
     pub fn mark(self, status: Status) -> String {
         let (unicode, ascii) = match status {
@@ -39,7 +39,7 @@ impl Style {
         self.status(status, mark)
     }
 
-    /// Columns that a mark takes.
+    /// Returns the width of a mark in columns.
     #[must_use]
     pub const fn mark_width(self) -> usize {
         match self.glyphs {
@@ -48,7 +48,7 @@ impl Style {
         }
     }
 
-    /// Text in the colour of a status: pass green, warn yellow, block red, unknown magenta, the rest dim.
+    /// Colors text by status: pass is green, warn yellow, block red, unknown magenta, and not applicable dim.
     #[must_use]
     pub fn status(self, status: Status, text: &str) -> String {
         let style = match status {
@@ -63,7 +63,7 @@ impl Style {
         format!("{}{text}{style:#}", style.to_string().replace("m\u{1b}[", ";"))
     }
 
-    /// Text that may step back.
+    /// Dims secondary text.
     #[must_use]
     pub fn dim(self, text: &str) -> String {
         self.status(Status::NotApplicable, text)

@@ -2,7 +2,7 @@
 
 use unicode_width::UnicodeWidthStr as _;
 
-/// Rows as aligned columns, two spaces between them and before the first; the last column is not padded.
+/// Formats rows as aligned columns, each preceded by two spaces. The last column is not padded.
 #[must_use]
 pub(super) fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();

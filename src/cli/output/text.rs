@@ -1,25 +1,25 @@
-//! The report as text: the verdict first, then why, then the command that helps.
+//! Text output of `maint check`: the verdict, the findings, and the commands that explain them.
 //!
-//! Columns are aligned by hand and no line is wrapped here: a terminal wraps a long sentence better than we would.
+//! Long lines are left for the terminal to wrap.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{GateId, Status, Verdict};
+use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
-use maint_core::report::{FindingReport, length};
-use maint_core::text::{list, sanitize};
+use maint_core::text::{duration, list, sanitize};
 
 use super::check::{CheckReport, NodeReport, SkippedSource};
 use super::style::Style;
 
-/// Names that a summary line spells out; the rest is counted.
+/// Maximum number of names in a summary line. The rest are counted.
 const MAX_NAMES_PER_LINE: usize = 5;
-/// Lines of evidence that text shows a finding; more is in the JSON.
+/// Maximum evidence lines per finding in the text output. The JSON has more.
 const EVIDENCE_LINES: usize = 5;
 
-/// The text of a check.
+/// Renders a check report as text.
 #[must_use]
 pub fn check(report: &CheckReport, style: Style) -> String {
     let mut text = String::new();
@@ -32,7 +32,7 @@ pub fn check(report: &CheckReport, style: Style) -> String {
     text
 }
 
-/// `00:07:12 (01:23:45Z)`: how long it has been so and since when; with the date where that is not today's.
+/// Formats an age and its start time as `7m12s (01:23:45Z)`. The date is included from an age of one day.
 #[must_use]
 pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.duration_since(since).as_secs();
@@ -40,7 +40,7 @@ pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     if seconds < 0 {
         return format!("in the future ({since})");
     }
-    let time = length(seconds);
+    let time = duration(seconds);
     if seconds >= 86_400 {
         return format!("{time} ({}T{clock})", since.strftime("%Y-%m-%d"));
     }
@@ -67,13 +67,13 @@ impl CheckRenderer<'_> {
         let is_own = |finding: &&FindingReport| !is_passing(finding) && !common.contains(finding);
         let mut own: Vec<NodeFindings<'_>> =
             nodes.iter().map(|node| (node.name.as_str(), node.findings.iter().filter(is_own).collect())).collect();
-        // A node that is fine of its own is in the summary already.
+        // A node with no findings of its own appears only in the summary.
         own.retain(|(_, findings)| !findings.is_empty());
         let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let headline = |name: &str| by_name.get(name).map(|node| self.headline(node)).unwrap_or_default();
         push_grouped(text, &own, headline, self.style, self.report.now);
         push(text, "");
-        push(text, "every node");
+        push(text, "all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
             let of =
@@ -81,9 +81,10 @@ impl CheckRenderer<'_> {
             if let Some(shared) = common.iter().find(|finding| finding.id == *gate) {
                 self.finding(text, shared);
             } else if nodes.iter().all(|node| of(&node)) {
-                // Fine everywhere, in other words for each: the words are in the JSON and in the check of one node.
+                // The gate passes everywhere, but with different messages. The JSON and the single-node output show
+                // them.
                 let (mark, width) = (self.style.mark(Status::Pass), gate_width());
-                push(text, &format!("  {mark} {gate:width$}  holds for each node"));
+                push(text, &format!("  {mark} {gate:width$}  passes on every node"));
             }
         }
     }
@@ -126,7 +127,7 @@ impl CheckRenderer<'_> {
     /// `BLOCKED worker1; clear worker2, worker3`
     fn summary(&self, nodes: &[NodeReport]) -> String {
         if nodes.is_empty() {
-            return self.style.status(Status::Unknown, "UNKNOWN no node was judged");
+            return self.style.status(Status::Unknown, "UNKNOWN: no nodes were evaluated");
         }
         let parts: Vec<String> = [
             (Verdict::Blocked, Status::Block, "BLOCKED"),
@@ -153,7 +154,7 @@ impl CheckRenderer<'_> {
                 question.scope, question.strategy, question.strategy_reason, question.moment, question.trigger
             ),
             format!(
-                "{} {}, judged at {now} ({})",
+                "{} {}, evaluated at {now} ({})",
                 report.source.kind,
                 report.source.name,
                 report.source.clock.describe()
@@ -174,32 +175,31 @@ impl CheckRenderer<'_> {
     }
 }
 
-/// What this input could not answer.
+/// Lists the sources that this input does not provide.
 pub(super) fn push_not_checked(text: &mut String, not_asked: &[SkippedSource]) {
     if not_asked.is_empty() {
         return;
     }
     push(text, "");
-    push(text, "not asked, since only a live cluster can answer (this does not count for the exit code)");
+    push(text, "not checked (requires a live cluster; does not affect the exit code)");
     for entry in not_asked {
         let gates: Vec<&str> = entry.gates.iter().map(|gate| gate.as_str()).collect();
         push(text, &format!("  {:12}  {} (gate {})", entry.source.as_str(), entry.what, gates.join(", ")));
     }
 }
 
-/// One finding: a line, and for what stops or warns what it was seen on and where to read on.
+/// Prints a finding. Unless it passes, its evidence and remediation follow.
 pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
     let width = gate_width();
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     let passing = is_passing(finding);
     let reason = if passing { String::new() } else { format!("{}: ", finding.reason) };
-    let message = if finding.message.is_empty() { "holds" } else { &finding.message };
+    let message = if finding.message.is_empty() { "passed" } else { &finding.message };
     let mut line = format!("  {} {:width$}  {reason}{}", style.mark(finding.status), finding.id, sanitize(message));
     if let (Some(instant), false) = (finding.since, passing) {
-        let _ = write!(line, ", since {}", format_age(instant, now));
+        let _ = write!(line, ", for {}", format_age(instant, now));
     }
     push(text, &line);
-    // Passes stay short; what stops or warns shows what it was seen on and where to read on.
     if passing {
         return;
     }
@@ -211,7 +211,8 @@ pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: St
     }
 }
 
-/// The findings of several nodes, worst first; those that differ only by the node are told once, with the count.
+/// Prints the findings of several nodes, worst first. Nodes whose findings differ only by node name are printed once,
+/// with a count.
 pub(super) fn push_grouped(
     text: &mut String,
     nodes: &[NodeFindings<'_>],
@@ -228,12 +229,12 @@ pub(super) fn push_grouped(
         }
         if !rest.is_empty() {
             let names = list(rest.iter().map(|(node, _)| *node), MAX_NAMES_PER_LINE);
-            push(text, &format!("  the same for {} ({} nodes in all)", sanitize(&names), same.len()));
+            push(text, &format!("  same for {} ({} nodes in total)", sanitize(&names), same.len()));
         }
     }
 }
 
-/// What all nodes share, in table order. Findings that were not asked are told at the end only if all share them.
+/// Returns the findings that are identical on all nodes, in gate order.
 fn common(nodes: &[NodeReport]) -> Vec<&FindingReport> {
     let Some((first, rest)) = nodes.split_first() else { return Vec::new() };
     if rest.is_empty() {
@@ -316,11 +317,11 @@ mod tests {
         let expected = "\
 worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
   scope reboot, strategy drain (the scope's own), moment start, unattended
-  dump d, judged at 2026-11-30T01:30:57Z (as given by --now)
+  dump d, evaluated at 2026-11-30T01:30:57Z (as given by --now)
 
   √ control               no halt
-  × longhorn-volumes      LonghornVolumeRebuilding: volume v rebuilds, since 00:07:12 (01:23:45Z)
-                          Node a: status.x is 1, wanted 2
+  × longhorn-volumes      LonghornVolumeRebuilding: volume v rebuilds, for 7m12s (01:23:45Z)
+                          Node a: status.x is 1, expected 2
                           maint explain LonghornVolumeRebuilding
 ";
         assert_eq!(text, expected);
@@ -335,7 +336,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
             ("clear with a warning", vec![pass(), warn()], "n CLEAR for reboot, 1 warning"),
             ("unknown", vec![unknown(), warn()], "n UNKNOWN because of target (ObservationFailed), 1 warning"),
             (
-                "a block wins over an unknown, both are told",
+                "a block takes precedence over an unknown, and both are reported",
                 vec![unknown(), blocked()],
                 "n BLOCKED by longhorn-volumes (LonghornVolumeRebuilding), 1 unknown",
             ),
@@ -357,7 +358,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
         let text = check(&report, Style { glyphs: Glyphs::Ascii, color: false });
         assert_eq!(text.lines().next(), Some("BLOCKED a; CLEAR b"));
         assert_eq!(text.matches("no halt").count(), 1, "{text}");
-        assert!(text.contains("every node\n  OK    control               no halt\n"), "{text}");
+        assert!(text.contains("all nodes\n  OK    control               no halt\n"), "{text}");
         assert_eq!(report.verdict, Verdict::Blocked);
     }
 
@@ -366,7 +367,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
         let pass = |message: &str| finding(GateId::Target, Status::Pass, Reason::Passed, message);
         let text =
             check(&report(vec![("a", vec![pass("a is fine"), blocked()]), ("b", vec![pass("b is")])]), Style::PLAIN);
-        assert!(text.contains("every node\n  √ target                holds for each node\n"), "{text}");
+        assert!(text.contains("all nodes\n  √ target                passes on every node\n"), "{text}");
         assert!(!text.contains("b is") && !text.contains("a is fine"), "{text}");
     }
 
@@ -377,7 +378,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
         let nodes = vec![of("w", Status::Warn), of("b", Status::Block), of("c", Status::Block), of("d", Status::Block)];
         let text = check(&report(nodes), Style::PLAIN);
         assert_eq!(text.matches("KuredNotGated: on ").count(), 2, "{text}");
-        assert!(text.contains("  the same for c, d (3 nodes in all)\n\nw CLEAR"), "{text}");
+        assert!(text.contains("  same for c, d (3 nodes in total)\n\nw CLEAR"), "{text}");
     }
 
     #[test]
@@ -390,9 +391,9 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     #[test]
     fn durations() {
         let rows = [
-            ("2026-11-30T01:30:57Z", "00:00:00 (01:30:57Z)"),
-            ("2026-11-29T01:30:58Z", "23:59:59 (01:30:58Z)"),
-            ("2026-11-27T20:00:00Z", "2d 05:30:57 (2026-11-27T20:00:00Z)"),
+            ("2026-11-30T01:30:57Z", "0s (01:30:57Z)"),
+            ("2026-11-29T01:30:58Z", "23h59m59s (01:30:58Z)"),
+            ("2026-11-27T20:00:00Z", "2d5h30m57s (2026-11-27T20:00:00Z)"),
             ("2026-11-30T01:31:00Z", "in the future (2026-11-30T01:31:00Z)"),
         ];
         for (instant, expected) in rows {

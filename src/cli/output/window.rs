@@ -1,4 +1,4 @@
-//! A window's report on a terminal: the verdict, who was maintained, who waits and why, who was told.
+//! Text output of a window report: the verdict, the runs, the waiting nodes and the notifications.
 
 use std::fmt::Write as _;
 
@@ -7,8 +7,7 @@ use kube::core::ObjectMeta;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
 use maint_core::api::{Status, names};
 use maint_core::report::WindowVerdict;
-use maint_core::report::length;
-use maint_core::text::sanitize;
+use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::style::Style;
@@ -16,7 +15,7 @@ use super::table::table;
 use super::text::format_age;
 use super::{details, dns};
 
-/// A report as one document for programs: `kind: MaintenanceReport`.
+/// A report as a machine-readable document of `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReportDocument {
@@ -24,18 +23,18 @@ pub struct ReportDocument {
     pub api_version: &'static str,
     /// `MaintenanceReport`
     pub kind: &'static str,
-    /// When this document was made.
+    /// When this document was generated.
     pub generated_at: Timestamp,
     /// The report's metadata, without `managedFields`.
     pub metadata: ObjectMeta,
-    /// What it is about.
+    /// The subject of the report.
     pub spec: MaintenanceReportSpec,
-    /// What it says; none while it is being made.
+    /// The result; `None` while the report is being generated.
     pub status: Option<MaintenanceReportStatus>,
 }
 
 impl ReportDocument {
-    /// The document of a report.
+    /// Builds the document for a report.
     #[must_use]
     pub fn new(report: &MaintenanceReport, now: Timestamp) -> Self {
         let mut metadata = report.metadata.clone();
@@ -51,7 +50,7 @@ impl ReportDocument {
     }
 }
 
-/// How a report is marked.
+/// Returns the status that determines the mark and color of a verdict.
 fn severity_of(verdict: &str) -> Status {
     match verdict.parse() {
         Ok(WindowVerdict::Quiet | WindowVerdict::Done | WindowVerdict::Observed) => Status::Pass,
@@ -61,7 +60,7 @@ fn severity_of(verdict: &str) -> Status {
     }
 }
 
-/// The report as text.
+/// Renders the report as text.
 #[must_use]
 pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
     if maint_core::monitor::is_monitor_report(report) {
@@ -69,14 +68,14 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     }
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = report.status.as_ref().filter(|status| !status.verdict.is_empty()) else {
-        return format!("{} {}\n", style.mark(Status::Unknown), sanitize(&format!("{name} is being made")));
+        return format!("{} {}\n", style.mark(Status::Unknown), sanitize(&format!("{name} is being generated")));
     };
     let severity = severity_of(&status.verdict);
     let line = sanitize(&format!("{}: {}", status.verdict.to_uppercase(), status.message));
     let mut text = format!("{} {}\n", style.mark(severity), style.status(severity, &line));
     if let Some(window) = &report.spec.window {
         let generated =
-            status.made_at.instant().map_or_else(String::new, |at| format!(", made {}", format_age(at, now)));
+            status.made_at.instant().map_or_else(String::new, |at| format!(", generated {} ago", format_age(at, now)));
         let context = format!("{} to {}, mode {}{generated}", window.starts_at, window.ends_at, status.mode);
         let _ = writeln!(text, "  {}", style.dim(&sanitize(&context)));
     }
@@ -96,15 +95,15 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
             vec![
                 sanitize(&run.node),
                 sanitize(&result),
-                length(run.seconds),
+                duration(run.seconds),
                 sanitize(&run.record),
                 sanitize(&run.message),
             ]
         })
         .collect();
-    section(text, "runs", &["NODE", "RESULT", "TOOK", "RECORD", "MESSAGE"], rows);
+    section(text, "runs", &["NODE", "RESULT", "DURATION", "RUN", "MESSAGE"], rows);
     let rows = status.runs.iter().filter_map(|run| Some(vec![sanitize(&run.node), dns::summary(run.dns.as_ref()?)]));
-    section(text, "dns", &["NODE", "DURING ITS RUN"], rows.collect());
+    section(text, "dns", &["NODE", "DURING THE RUN"], rows.collect());
 }
 
 fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) {
@@ -113,7 +112,7 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
         .skipped
         .iter()
         .map(|one| {
-            let reason = if one.would_have_started { "would have begun" } else { &one.reason };
+            let reason = if one.would_have_started { "would have started" } else { &one.reason };
             vec![
                 sanitize(&one.node),
                 time(one.asked_at.as_str()),
@@ -124,7 +123,7 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
         })
         .collect();
     let shown = i64::try_from(rows.len()).unwrap_or(i64::MAX);
-    section(text, "waiting", &["NODE", "ASKED", "BLOCKED", "REASON", "MESSAGE"], rows);
+    section(text, "waiting", &["NODE", "WAITING FOR", "BLOCKED FOR", "REASON", "MESSAGE"], rows);
     if status.backlog > shown {
         let _ = writeln!(text, "  and {} more: kubectl get maintenances", status.backlog - shown);
     }
@@ -189,7 +188,7 @@ mod tests {
         let text = report_text(&report(), Style::PLAIN, at("06:00:00"));
         let expected = "× ATTENTION: nightly-2026-11-30: 1 node held (worker2); 1 node waiting (worker3)\n";
         assert!(text.starts_with(expected), "{text}");
-        for part in ["worker1 -> worker2 is broken\\u{1b}[31m", "LonghornRebuilding", "00:15:00", "and 2 more"] {
+        for part in ["worker1 -> worker2 is broken\\u{1b}[31m", "LonghornRebuilding", "15m", "and 2 more"] {
             assert!(text.contains(part), "{part} in\n{text}");
         }
         assert!(text.contains("worker2  NO DNS for 4 s (unknown for 6 s), 2 changes"), "{text}");
@@ -210,6 +209,9 @@ mod tests {
     fn report_without_status_is_being_generated() {
         let mut report = report();
         report.status = None;
-        assert_eq!(report_text(&report, Style::PLAIN, at("06:00:00")), "? window-nightly-2026-11-30 is being made\n");
+        assert_eq!(
+            report_text(&report, Style::PLAIN, at("06:00:00")),
+            "? window-nightly-2026-11-30 is being generated\n"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! The answer of `maint windows`: whether unattended runs may start now, and when next.
+//! Output of `maint windows`: whether unattended runs may start now, and when the next windows open.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use jiff::civil::Date;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::{Status, names};
 use maint_core::config::{Mode, Settings, Zone};
-use maint_core::report::length;
+use maint_core::text::duration;
 use maint_core::windows::{
     self, Occurrence, WindowState, local, local_and_utc, local_time, next_occurrences, utc_time,
 };
@@ -15,10 +15,10 @@ use serde::Serialize;
 use super::table::table;
 use super::{Clock, Style};
 
-/// Openings that are told.
+/// Number of upcoming occurrences to list.
 const UPCOMING_COUNT: u8 = 5;
 
-/// The answer of `maint windows`: additive within `maint.dev/v1`.
+/// The result of `maint windows`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct WindowsReport {
@@ -26,45 +26,45 @@ pub struct WindowsReport {
     pub api_version: &'static str,
     /// `WindowsReport`
     pub kind: &'static str,
-    /// The instant that was judged.
+    /// The evaluation time.
     pub now: Timestamp,
-    /// Where it came from.
+    /// The source of the evaluation time.
     pub clock: Clock,
-    /// What maint does by itself.
+    /// The configured mode.
     pub mode: Mode,
     /// How long a run is expected to take.
     pub expected_duration_seconds: i64,
-    /// Nodes that unattended runs may begin in one opening.
+    /// Maximum number of unattended runs that start in one occurrence.
     pub max_nodes_per_window: u32,
-    /// Whether mode and windows let an unattended run start now; gates are not asked.
+    /// Whether the mode and the windows allow an unattended run to start now. Gates are not evaluated.
     pub may_start: bool,
-    /// The stretch that is open; none while closed.
+    /// The current open period; `None` while closed.
     pub open: Option<OpenPeriodReport>,
-    /// What closed last; none while open.
+    /// The occurrence that closed last; `None` while open.
     pub last: Option<OccurrenceReport>,
-    /// What opens next, the earliest first.
+    /// The upcoming occurrences, earliest first.
     pub next: Vec<OccurrenceReport>,
 }
 
-/// A stretch that is open.
+/// A period in which at least one window is open.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OpenPeriodReport {
-    /// The opening that counts.
+    /// The open occurrence that started first.
     pub opening: OccurrenceReport,
-    /// Since when some window is open without a gap.
+    /// The start of the uninterrupted open period.
     pub since: Timestamp,
-    /// The last instant at which a run may start; it may be over.
+    /// The latest time at which a run may start. It may be in the past.
     pub latest_start: Timestamp,
     /// The hard stop.
     pub ends_at: Timestamp,
 }
 
-/// One opening.
+/// One window occurrence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OccurrenceReport {
-    /// Window and day.
+    /// The window name and the date.
     pub id: String,
     /// Name of the window.
     pub window: String,
@@ -74,26 +74,26 @@ pub struct OccurrenceReport {
     pub zone: String,
     /// When it opens.
     pub starts_at: Timestamp,
-    /// When it opens, by the clock of its zone.
+    /// When it opens, in its time zone.
     pub local_start: String,
-    /// The last instant at which a run may start; none where a run takes longer than what is open.
+    /// The latest time at which a run may start; `None` if a run takes longer than the open period.
     pub latest_start: Option<Timestamp>,
     /// When it closes.
     pub ends_at: Timestamp,
-    /// When it closes, by the clock of its zone.
+    /// When it closes, in its time zone.
     pub local_end: String,
     #[serde(skip)]
     rules: Zone,
 }
 
 impl WindowsReport {
-    /// What the settings say at an instant.
+    /// Evaluates the configured windows at `now`.
     #[must_use]
     pub fn new(settings: &Settings, now: Timestamp, clock: Clock) -> Self {
         let expected = SignedDuration::from_secs(settings.expected_duration_seconds);
         let all = &settings.windows;
         let to_report = |opening: Occurrence| {
-            // Windows that touch are one: the opening's own end may not be the last word.
+            // Adjacent windows merge, so the open period may end later than this occurrence.
             let latest_start = match windows::state(all, expected, opening.starts_at) {
                 WindowState::Open(open) if open.latest_start >= opening.starts_at => Some(open.latest_start),
                 _ => None,
@@ -123,29 +123,30 @@ impl WindowsReport {
         }
     }
 
-    /// The first line, and its colour.
+    /// Returns the status and text of the first line.
     pub(super) fn verdict(&self) -> (Status, String) {
         let Some(open) = &self.open else {
             return match self.next.first() {
-                None => {
-                    (Status::Warn, "NEVER: no window is configured, so that nothing ever starts unattended".to_owned())
-                }
+                None => (Status::Warn, "NEVER: no window is configured, so no unattended run can start".to_owned()),
                 Some(next) => {
-                    let wait = length(next.starts_at.duration_since(self.now).as_secs());
+                    let wait = duration(next.starts_at.duration_since(self.now).as_secs());
                     let opens = local_and_utc(next.starts_at, &next.rules);
                     (Status::NotApplicable, format!("CLOSED: {} opens in {wait}, {opens}", next.window))
                 }
             };
         };
         let (window, zone) = (&open.opening.window, &open.opening.rules);
-        let left = length(open.ends_at.duration_since(self.now).as_secs());
+        let left = duration(open.ends_at.duration_since(self.now).as_secs());
         let stop = format!("hard stop in {left}, {}", local_and_utc(open.ends_at, zone));
         if self.now > open.latest_start {
-            return (Status::Warn, format!("TOO LATE: {window} is open, and nothing starts in it any more; {stop}"));
+            return (
+                Status::Warn,
+                format!("TOO LATE: {window} is open, but too little time remains for a run; {stop}"),
+            );
         }
         let latest = local_and_utc(open.latest_start, zone);
         let status = if self.may_start { Status::Pass } else { Status::Warn };
-        (status, format!("OPEN: {window}, for starts until {latest}; {stop}"))
+        (status, format!("OPEN: {window}, runs may start until {latest}; {stop}"))
     }
 }
 
@@ -174,28 +175,26 @@ impl OccurrenceReport {
     }
 }
 
-/// The windows as text.
+/// Renders the report as text.
 #[must_use]
 pub fn windows(report: &WindowsReport, style: Style) -> String {
     let (status, verdict) = report.verdict();
     let mut text = format!("{} {}\n", style.mark(status), style.status(status, &verdict));
     if let Some(open) = &report.open {
         let since = local_and_utc(open.since, &open.opening.rules);
-        let _ = writeln!(text, "  opening {}, open since {since}", open.opening.id);
+        let _ = writeln!(text, "  window {}, open since {since}", open.opening.id);
     } else if let Some(last) = &report.last {
         let _ = writeln!(text, "  {} closed {}", last.id, local_and_utc(last.ends_at, &last.rules));
     }
     let mode = match report.mode {
-        Mode::Observe => {
-            "mode observe: nothing starts unattended, whatever is open; mode = \"auto\" in the configuration"
-        }
-        Mode::Auto => "mode auto: unattended runs start when all gates agree",
+        Mode::Observe => "mode observe: no unattended run starts, even in a window; set mode = \"auto\" to enable them",
+        Mode::Auto => "mode auto: unattended runs start when all gates pass",
     };
     let nodes = if report.max_nodes_per_window == 1 { "node" } else { "nodes" };
     let _ = writeln!(
         text,
-        "  {mode}\n  a run is expected to take {}; at most {} {nodes} an opening\n  judged at {} ({})",
-        length(report.expected_duration_seconds),
+        "  {mode}\n  a run is expected to take {}; at most {} {nodes} per window\n  evaluated at {} ({})",
+        duration(report.expected_duration_seconds),
         report.max_nodes_per_window,
         report.now,
         if report.clock == Clock::Given { "as given by --at" } else { report.clock.describe() }
@@ -232,30 +231,33 @@ mod tests {
                 auto(NIGHT),
                 "01:00:00",
                 true,
-                "√ OPEN: night, for starts until Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z); hard stop in 01:30:00, Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)\n  opening night-2026-11-30, open since Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z)\n  mode auto",
+                "√ OPEN: night, runs may start until Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z); hard stop in \
+                 1h30m, Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)\n  window night-2026-11-30, open since Mon \
+                 2026-11-30 01:30 CET (2026-11-30T00:30Z)\n  mode auto",
             ),
-            ("open, and observe", NIGHT.to_owned(), "01:00:00", false, "‼ OPEN: night, for starts until "),
+            ("open, and observe", NIGHT.to_owned(), "01:00:00", false, "‼ OPEN: night, runs may start until "),
             ("the last second to start", auto(NIGHT), "02:00:00", true, "√ OPEN: night"),
             (
                 "too late",
                 auto(NIGHT),
                 "02:00:01",
                 false,
-                "‼ TOO LATE: night is open, and nothing starts in it any more; hard stop in 00:29:59, Mon",
+                "‼ TOO LATE: night is open, but too little time remains for a run; hard stop in 29m59s, Mon",
             ),
             (
                 "closed",
                 auto(NIGHT),
                 "02:30:00",
                 false,
-                "– CLOSED: night opens in 6d 22:00:00, Mon 2026-12-07 01:30 CET (2026-12-07T00:30Z)\n  night-2026-11-30 closed Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)\n",
+                "– CLOSED: night opens in 6d22h, Mon 2026-12-07 01:30 CET (2026-12-07T00:30Z)\n  \
+                 night-2026-11-30 closed Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)\n",
             ),
             (
                 "none",
                 auto(""),
                 "01:00:00",
                 false,
-                "‼ NEVER: no window is configured, so that nothing ever starts unattended\n  mode auto",
+                "‼ NEVER: no window is configured, so no unattended run can start\n  mode auto",
             ),
         ];
         for (name, text, time, may_start, expected) in rows {

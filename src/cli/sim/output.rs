@@ -1,4 +1,4 @@
-//! What many nights came to, for people and for programs.
+//! Formats simulation results as text or JSON.
 
 use std::fmt::Write as _;
 
@@ -11,9 +11,8 @@ use serde_json::{Value, json};
 
 use super::workers::{Batch, BatchResults};
 
-/// Seconds, for people.
 fn format_seconds(time: std::time::Duration) -> String {
-    format!("{:.2} s", time.as_secs_f64())
+    format!("{:.2}s", time.as_secs_f64())
 }
 
 const fn transport(transport: Transport) -> &'static str {
@@ -23,7 +22,7 @@ const fn transport(transport: Transport) -> &'static str {
     }
 }
 
-/// The command that plays a night again and tells it.
+/// The command that replays a simulation and prints its timeline.
 fn replay_command(batch: &Batch, seed: u64) -> String {
     let flag = if batch.transport == Transport::Api { " --api-shell" } else { "" };
     let family = batch.family.map(|family| format!(" --family {}", family.name())).unwrap_or_default();
@@ -40,16 +39,17 @@ fn format_violation(violation: &FailedCheck) -> String {
     format!("{}{step}: {}", violation.rule, violation.what)
 }
 
-/// The whole answer: verdict first.
+/// Formats the results as text, with the verdict first.
 pub fn text(batch: &Batch, results: &BatchResults) -> String {
     let tally = &results.tally;
     let mut text = String::new();
     let verdict = match (tally.failed.len(), results.interrupted) {
-        (0, false) => "fine: nothing was broken".to_owned(),
-        (0, true) => "interrupted: nothing was broken so far".to_owned(),
-        (bad, _) => format!("BAD: {bad} of the nights"),
+        (0, false) => "PASSED: no failures".to_owned(),
+        (0, true) => "interrupted: no failures so far".to_owned(),
+        (bad, _) => format!("FAILED: {}", maint_core::text::count(bad, "failure")),
     };
-    let _ = writeln!(text, "{verdict} in {} nights, seeds {} to {}", tally.total(), batch.first, batch.last);
+    let total = maint_core::text::count(tally.total(), "simulation");
+    let _ = writeln!(text, "{verdict} in {total}, seeds {} to {}", batch.first, batch.last);
     for outcome in tally.failed.values() {
         write_failure(&mut text, batch, results, outcome);
     }
@@ -60,7 +60,7 @@ pub fn text(batch: &Batch, results: &BatchResults) -> String {
         write_statistics(&mut text, results);
     }
     if let Some((seed, took)) = results.slowest {
-        let _ = writeln!(text, "slowest night: seed {seed}, {}", format_seconds(took));
+        let _ = writeln!(text, "slowest simulation: seed {seed}, {}", format_seconds(took));
     }
     let _ = writeln!(text, "figure sim.nights_per_second_core {:.1} 1/s", results.rate());
     let _ = writeln!(text, "figure sim.fault_kinds {} count", tally.hits.len());
@@ -72,29 +72,29 @@ pub fn text(batch: &Batch, results: &BatchResults) -> String {
 
 fn write_failure(text: &mut String, batch: &Batch, results: &BatchResults, outcome: &Outcome) {
     let drawn = &outcome.case;
-    let _ = writeln!(text, "\nseed {}: {} night, {}", drawn.seed, drawn.family.name(), drawn.scenario);
+    let _ = writeln!(text, "\nseed {}: family {}, {}", drawn.seed, drawn.family.name(), drawn.scenario);
     for violation in &outcome.failures {
         let _ = writeln!(text, "  {}", format_violation(violation));
     }
     let shrunk = results.shrunk.iter().find(|one| one.outcome.case.seed == drawn.seed);
     if let Some(Shrunk { outcome, simulations: nights }) = shrunk {
-        let _ = writeln!(text, "  it takes ({nights} nights tried): {}", fault_names(&outcome.case));
+        let _ = writeln!(text, "  minimal faults (attempts: {nights}): {}", fault_names(&outcome.case));
         for violation in &outcome.failures {
-            let _ = writeln!(text, "  then {}", format_violation(violation));
+            let _ = writeln!(text, "  result: {}", format_violation(violation));
         }
         indented(text, &outcome.details);
     } else {
-        let _ = writeln!(text, "  it had: {}", fault_names(drawn));
+        let _ = writeln!(text, "  faults: {}", fault_names(drawn));
     }
-    let _ = writeln!(text, "  again: {}", replay_command(batch, drawn.seed));
+    let _ = writeln!(text, "  replay: {}", replay_command(batch, drawn.seed));
 }
 
 fn write_timeline(text: &mut String, outcome: &Outcome) {
     let drawn = &outcome.case;
-    let _ = writeln!(text, "{} night, {}; troubles: {}", drawn.family.name(), drawn.scenario, fault_names(drawn));
+    let _ = writeln!(text, "family {}, {}; faults: {}", drawn.family.name(), drawn.scenario, fault_names(drawn));
     indented(text, &outcome.details);
     let hits: Vec<String> = outcome.hits.iter().map(|(kind, count)| format!("{} {count}", kind.name())).collect();
-    let _ = writeln!(text, "hit: {}", if hits.is_empty() { "nothing".to_owned() } else { hits.join(", ") });
+    let _ = writeln!(text, "faults triggered: {}", if hits.is_empty() { "none".to_owned() } else { hits.join(", ") });
     let _ =
         writeln!(text, "{} steps in {} simulated seconds, hash {:016x}", outcome.steps, outcome.seconds, outcome.hash);
 }
@@ -109,12 +109,12 @@ fn write_statistics(text: &mut String, results: &BatchResults) {
     let tally = &results.tally;
     let families: Vec<String> =
         tally.simulations.iter().map(|(family, count)| format!("{count} {}", family.name())).collect();
-    let _ = writeln!(text, "\nnights: {}", families.join(", "));
-    let _ = writeln!(text, "ends:");
+    let _ = writeln!(text, "\nsimulations: {}", families.join(", "));
+    let _ = writeln!(text, "outcomes:");
     for (end, count) in &tally.ends {
         let _ = writeln!(text, "  {count:>8}  {end}");
     }
-    let _ = writeln!(text, "hits and nights hit, by kind:");
+    let _ = writeln!(text, "faults (times triggered, simulations affected):");
     for kind in FaultKind::ALL {
         let count = |hits: &std::collections::BTreeMap<FaultKind, u64>| hits.get(kind).copied().unwrap_or(0);
         let (hits, nights) = (count(&tally.hits), count(&tally.simulations_hit));
@@ -122,7 +122,7 @@ fn write_statistics(text: &mut String, results: &BatchResults) {
     }
 }
 
-/// The document for programs.
+/// Formats the results as a JSON document.
 pub fn document(batch: &Batch, results: &BatchResults) -> Value {
     let tally = &results.tally;
     json!({

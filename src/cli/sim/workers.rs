@@ -1,4 +1,4 @@
-//! Workers that play nights side by side, and what they came to.
+//! Runs simulations in parallel and collects their results.
 
 use std::io::IsTerminal as _;
 use std::sync::Arc;
@@ -16,52 +16,52 @@ use super::super::interrupt::Interrupts;
 use super::super::terminal;
 use super::simulate;
 
-/// Outcomes that wait to be counted.
+/// The capacity of the channel for outcomes.
 const CHANNEL_CAPACITY: usize = 64;
-/// Bad nights that are shrunk; each takes dozens of nights.
+/// How many failed simulations are shrunk. Each takes dozens of further simulations.
 const MAX_SHRUNK: usize = 5;
-/// Nights between two lines of progress.
+/// The number of simulations between progress updates.
 const PROGRESS_STEP: u64 = 25;
 
-/// What is played.
+/// A range of simulations to run.
 #[derive(Debug, Clone, Copy)]
 pub struct Batch {
-    /// How the cluster is reached.
+    /// How the simulated cluster is reached.
     pub transport: Transport,
-    /// The one family that is played; none for all.
+    /// The family to simulate, or `None` for all.
     pub family: Option<Family>,
     /// The first seed.
     pub first: u64,
-    /// The last one.
+    /// The last seed.
     pub last: u64,
-    /// Workers.
+    /// The number of workers.
     pub jobs: usize,
-    /// Whether every night is told.
+    /// Whether to keep the timeline of every simulation.
     pub with_timeline: bool,
 }
 
-/// What it came to.
+/// The results of a batch.
 #[derive(Debug, Default)]
 pub struct BatchResults {
-    /// What the nights came to.
+    /// The totals.
     pub tally: Tally,
-    /// The nights whose story was asked for.
+    /// The outcomes whose timeline was requested.
     pub timelines: Vec<Outcome>,
-    /// Bad nights that were shrunk, by seed.
+    /// The shrunk failures, ordered by seed.
     pub shrunk: Vec<Shrunk>,
-    /// Time of all workers at their nights.
+    /// The total CPU time of all workers.
     pub time: Duration,
-    /// The night that took longest, and how long that was.
+    /// The seed and duration of the slowest simulation.
     pub slowest: Option<(u64, Duration)>,
-    /// Whether somebody ended it early.
+    /// Whether the batch was interrupted.
     pub interrupted: bool,
 }
 
 impl Batch {
-    /// Plays all of them.
+    /// Runs all simulations.
     ///
     /// # Errors
-    /// If a runtime cannot be had, or nothing can be written.
+    /// If a runtime cannot be created or the output cannot be written.
     pub async fn run(&self) -> anyhow::Result<BatchResults> {
         let (sender, mut receiver) = mpsc::channel(CHANNEL_CAPACITY);
         let (next, stop) = (Arc::new(AtomicU64::new(self.first)), Arc::new(AtomicBool::new(false)));
@@ -79,7 +79,7 @@ impl Batch {
             tokio::select! {
                 biased;
                 () = interrupts.next(), if !results.interrupted => {
-                    // What is being played is played to its end.
+                    // Simulations in progress still finish.
                     stop.store(true, Ordering::Relaxed);
                     results.interrupted = true;
                 }
@@ -99,7 +99,7 @@ impl Batch {
         Ok(results)
     }
 
-    /// Plays one night after another until there is none, or until it shall stop.
+    /// Runs simulations until the seeds are used up or `stop` is set.
     fn run_worker(
         &self,
         sender: &mpsc::Sender<(Outcome, Duration)>,
@@ -107,7 +107,7 @@ impl Batch {
         stop: &AtomicBool,
     ) -> std::io::Result<()> {
         while !stop.load(Ordering::Relaxed) {
-            // After the last seed each worker takes one more and ends.
+            // Each worker exits once it draws a seed outside the range.
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed > self.last || seed < self.first {
                 break;
@@ -132,16 +132,16 @@ impl BatchResults {
         self.tally.add(outcome);
     }
 
-    /// Nights in one second of a core.
+    /// Simulations per second and core.
     pub fn rate(&self) -> f64 {
         let simulations = f64::from(u32::try_from(self.tally.total()).unwrap_or(u32::MAX));
         simulations / self.time.as_secs_f64().max(f64::MIN_POSITIVE)
     }
 
-    /// Shrinks the first bad nights.
+    /// Shrinks the first few failed simulations.
     ///
     /// # Errors
-    /// If a runtime cannot be had.
+    /// If a runtime cannot be created.
     pub async fn shrink(&mut self, transport: Transport) -> anyhow::Result<()> {
         let first: Vec<Outcome> = self.tally.failed.values().take(MAX_SHRUNK).cloned().collect();
         for bad in first {
@@ -151,7 +151,7 @@ impl BatchResults {
     }
 }
 
-/// The progress on a terminal; elsewhere there is none.
+/// A progress line, shown only on a terminal.
 struct Progress {
     total: u64,
     shown: bool,
@@ -170,7 +170,7 @@ impl Progress {
             return Ok(());
         }
         self.shown = true;
-        terminal::stderr(&format!("\r\u{1b}[K{done} of {} nights, {} bad", self.total, tally.failed.len()))
+        terminal::stderr(&format!("\r\u{1b}[K{done} of {} simulations, {} failed", self.total, tally.failed.len()))
     }
 
     fn clear(&self) -> std::io::Result<()> {
@@ -178,20 +178,20 @@ impl Progress {
     }
 }
 
-/// How long a thread has been at work. Other work on the machine shall not look like a slow night, so it is the first
-/// number of Linux' schedstat, in nanoseconds; where there is none, it is the time that passed.
+/// Measures a thread's CPU time, so that other load does not make a simulation appear slow. Uses the first field of
+/// Linux's schedstat (nanoseconds), and falls back to wall time.
 pub struct Stopwatch {
     cpu_time: Option<Duration>,
     started: Timestamp,
 }
 
 impl Stopwatch {
-    /// Starts in this thread.
+    /// Starts measuring the current thread.
     pub fn start() -> Self {
         Self { cpu_time: thread_cpu_time(), started: Clock::real().now() }
     }
 
-    /// Since its start, in the same thread.
+    /// The time since the start. Must be called on the same thread.
     pub fn read(&self) -> Duration {
         match (self.cpu_time, thread_cpu_time()) {
             (Some(before), Some(after)) => after.saturating_sub(before),

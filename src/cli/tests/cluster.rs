@@ -1,4 +1,4 @@
-//! A cluster in memory with nodes and records, and a leader that is scripted: it moves the record at each look.
+//! An in-memory cluster with nodes, Maintenances and a scripted leader that advances a run at each poll.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -14,17 +14,17 @@ use crate::cli::cluster::Session;
 
 const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
 
-/// Moves a record; the number counts the looks at it from 1.
+/// Updates a Maintenance. The number is the poll count, starting at 1.
 type Leader = Box<dyn FnMut(&mut Value, usize) + Send>;
 
-/// An answer that is given instead of the usual one, once.
+/// A response that replaces the normal one once.
 pub struct Fault {
-    /// Method and a part of path and body, such as `PATCH claimed`.
+    /// The method, and a part of the path or body, such as `PATCH claimed`.
     pub method: &'static str,
     pub part: &'static str,
-    /// Status code; 0 cuts the connection.
+    /// The status code. 0 resets the connection.
     pub code: u16,
-    /// Whether the request takes effect all the same.
+    /// Whether the request still takes effect.
     pub applied: bool,
 }
 
@@ -45,19 +45,19 @@ struct State {
 /// kured's DaemonSet.
 struct Kured {
     lock: Option<String>,
-    /// Somebody else writes this after the next look.
+    /// The value that another client writes after the next read.
     then: Vec<Option<String>>,
     concurrency: usize,
-    /// Further flags.
+    /// Additional flags.
     flags: Vec<&'static str>,
 }
 
-/// The cluster.
+/// The fake cluster.
 #[derive(Clone)]
 pub struct Cluster(Arc<Mutex<State>>);
 
 impl Cluster {
-    /// One with the nodes worker1 and worker2, and no record.
+    /// Creates a cluster with the nodes worker1 and worker2 and no Maintenances.
     pub fn new() -> Self {
         Self(Arc::new(Mutex::new(State { boot_id: "b1".to_owned(), version: 100, ..State::default() })))
     }
@@ -66,25 +66,25 @@ impl Cluster {
         change(&mut self.0.lock().expect("not poisoned"))
     }
 
-    /// Gives it a leader.
+    /// Sets the leader.
     pub fn leader(self, leader: impl FnMut(&mut Value, usize) + Send + 'static) -> Self {
         self.with(|state| state.leader = Some(Box::new(leader)));
         self
     }
 
-    /// Lets one request go wrong.
+    /// Makes one request fail.
     pub fn fault(self, fault: Fault) -> Self {
         self.with(|state| state.faults.push(fault));
         self
     }
 
-    /// Takes the CRDs away.
+    /// Removes the CRDs.
     pub fn without_crds(self) -> Self {
         self.with(|state| state.without_crds = true);
         self
     }
 
-    /// Puts a record of worker2 there.
+    /// Adds a Maintenance for worker2.
     pub fn record(self, name: &str, phase: &str) -> Self {
         let record = json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
@@ -110,18 +110,18 @@ impl Cluster {
         cluster
     }
 
-    /// The same, asking maint before it reboots.
+    /// Installs a kured that queries maint before it reboots.
     pub fn gated_kured(self, flags: &[&'static str]) -> Self {
         self.kured_with(&[&["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)"], flags].concat())
     }
 
-    /// Every node bears kured's annotation that a reboot is wanted.
+    /// Adds kured's reboot-in-progress annotation to every node.
     pub fn annotated(self) -> Self {
         self.with(|state| state.annotated = true);
         self
     }
 
-    /// A wish of kured for worker2 on boot b1, with this annotation of the last question.
+    /// Adds kured's reboot request for worker2 on boot b1, with this last-query annotation.
     pub fn kured_request(self, name: &str, request: &str) -> Self {
         let cluster = self.record(name, "Pending");
         cluster.with(|state| {
@@ -134,7 +134,7 @@ impl Cluster {
         cluster
     }
 
-    /// Somebody else changes kured's lock after the next look at it.
+    /// Makes another client change kured's lock after the next read.
     pub fn lock_becomes(self, lock: Option<&str>) -> Self {
         self.with(|state| {
             if let Some(kured) = &mut state.kured {
@@ -149,7 +149,7 @@ impl Cluster {
         self.with(|state| state.kured.as_ref().and_then(|kured| kured.lock.clone()))
     }
 
-    /// The boot ID of every node.
+    /// Sets the boot ID of every node.
     pub fn boot(&self, boot_id: &str) {
         self.with(|state| boot_id.clone_into(&mut state.boot_id));
     }
@@ -159,7 +159,7 @@ impl Cluster {
         self.with(|state| state.requests.iter().filter(|request| !request.starts_with("GET")).cloned().collect())
     }
 
-    /// The only record that is not among the given names.
+    /// The only Maintenance whose name is not in `except`.
     pub fn created(&self, except: &[&str]) -> Value {
         self.with(|state| {
             let mut records = state.records.iter().filter(|(name, _)| !except.contains(&name.as_str()));
@@ -169,7 +169,7 @@ impl Cluster {
         })
     }
 
-    /// A session, at 01:00:00.
+    /// Opens a session whose clock starts at 01:00:00.
     pub fn session(&self, settings: Settings) -> Session {
         install_crypto_provider();
         let start: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
@@ -290,7 +290,7 @@ impl State {
         json!({"kind": "DaemonSetList", "metadata": {}, "items": items.into_iter().collect::<Vec<_>>()})
     }
 
-    /// A JSON patch of the lock, as the API server takes it: the old value is tested.
+    /// Applies a JSON Patch to the lock like the API server, including the test of the old value.
     fn on_lock(&mut self, patch: &Value) -> (u16, Value) {
         let path = "/metadata/annotations/weave.works~1kured-node-lock";
         let Some(kured) = &mut self.kured else { return (404, failure("not found")) };
@@ -333,7 +333,7 @@ pub fn status(phase: &str, outcome: &str) -> Value {
     })
 }
 
-/// A status in Acting, with a go for boot b1 that is valid until then.
+/// An Acting status with a grant for boot b1 that is valid until `until`.
 pub fn granted(until: &str) -> Value {
     let mut go = status("Acting", "");
     go["intent"] = json!({"bootId": "b1", "at": "2026-11-30T01:00:00Z", "validUntil": until});

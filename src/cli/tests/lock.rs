@@ -1,4 +1,4 @@
-//! `maint lock release`: what is written, and what is not.
+//! Tests what `maint lock release` writes.
 
 use super::{Exit, run};
 use crate::cli::tests::cluster::Cluster;
@@ -8,7 +8,7 @@ const DELETED_NODE: &str =
 const NODE: &str = r#"{"nodeID":"worker1","TTL":0}"#;
 const HELD_BY_MAINT: &str = r#"{"nodeID":"maint:worker2","maint":{"maintenance":"r"}}"#;
 
-/// Name, lock, concurrency, phase of record `r` of worker2, arguments, exit, what is said, the lock afterwards.
+/// Name, lock, concurrency, phase of worker2's run `r`, arguments, exit code, message, and the resulting lock.
 type Row<'a> = (&'a str, Option<&'a str>, usize, &'a str, &'a [&'a str], Exit, &'a str, Option<&'a str>);
 
 #[tokio::test(start_paused = true)]
@@ -17,21 +17,21 @@ async fn releases_a_holder() {
     let one = r#"{"locks":[{"TTL":0,"nodeID":"worker1"}],"maxOwners":2}"#;
     let held: &[&str] = &["--holder", "worker9"];
     let rows: [Row<'_>; 15] = [
-        ("a ghost", Some(DELETED_NODE), 1, "Succeeded", held, Exit::Success, "", None),
-        ("a ghost of two", Some(&two), 2, "Succeeded", held, Exit::Success, "", Some(one)),
+        ("a deleted node", Some(DELETED_NODE), 1, "Succeeded", held, Exit::Success, "", None),
+        ("a deleted node among two holders", Some(&two), 2, "Succeeded", held, Exit::Success, "", Some(one)),
         (
-            "a node, without a word",
+            "a node, without --yes",
             Some(NODE),
             1,
             "Succeeded",
             &["--holder", "worker1"],
             Exit::Usage,
-            "say --yes if you are sure",
+            "use --yes to confirm",
             Some(NODE),
         ),
         ("a node", Some(NODE), 1, "Succeeded", &["--holder", "worker1", "--yes"], Exit::Success, "", None),
         (
-            "nobody",
+            "not a holder",
             Some(NODE),
             1,
             "Succeeded",
@@ -52,7 +52,7 @@ async fn releases_a_holder() {
             Some("anna"),
         ),
         (
-            "garbage, without a word",
+            "garbage, without --yes",
             Some("anna"),
             1,
             "Succeeded",
@@ -84,7 +84,7 @@ async fn releases_a_holder() {
             Some(HELD_BY_MAINT),
         ),
         (
-            "a hold that is over",
+            "a hold of a finished run",
             Some(HELD_BY_MAINT),
             1,
             "Cancelled",
@@ -100,7 +100,7 @@ async fn releases_a_holder() {
             "Succeeded",
             &["--holder", "worker9", "--daemon-set", "a/b"],
             Exit::Usage,
-            "there are: kube-system/kured",
+            "available: kube-system/kured",
             Some(DELETED_NODE),
         ),
         (
@@ -126,11 +126,11 @@ async fn releases_a_holder() {
 
 #[tokio::test(start_paused = true)]
 async fn does_not_overwrite_a_changed_lock() {
-    for (row, then) in [("taken by another", Some(NODE)), ("given back", None)] {
+    for (row, then) in [("taken by another", Some(NODE)), ("released", None)] {
         let cluster = Cluster::new().record("r", "Succeeded").kured(Some(DELETED_NODE), 1).lock_becomes(then);
         let (exit, text) = run(&cluster, &["lock", "release", "--holder", "worker9"]).await;
         assert_eq!(exit, Exit::Conflict, "{row}: {text}");
-        assert!(text.contains("kured's lock is no longer what was read"), "{row}: {text}");
+        assert!(text.contains("kured's lock changed since it was read"), "{row}: {text}");
         assert_eq!(cluster.lock().as_deref(), then, "{row}");
     }
 }
@@ -139,5 +139,5 @@ async fn does_not_overwrite_a_changed_lock() {
 async fn without_kured_there_is_nothing_to_release() {
     let cluster = Cluster::new().record("r", "Succeeded");
     let (exit, text) = run(&cluster, &["lock", "release", "--holder", "worker9"]).await;
-    assert_eq!((exit, text.as_str()), (Exit::Usage, "kured is not installed, and left no lock behind"));
+    assert_eq!((exit, text.as_str()), (Exit::Usage, "kured is not installed, and no lock was found"));
 }

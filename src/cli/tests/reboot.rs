@@ -1,4 +1,4 @@
-//! `maint reboot`: who acts where nobody was named, and what is refused before anything is written.
+//! Tests how `maint reboot` chooses the default action, and what it rejects before writing.
 
 use maint_core::config::Settings;
 use serde_json::{Value, json};
@@ -26,21 +26,21 @@ fn healthy() -> Cluster {
 async fn prefers_a_gated_kured_over_a_pod() {
     let both = format!("{IMAGE}{POD}");
     let rows = [
-        ("kured asks us", healthy().gated_kured(&[]), None, IMAGE, "kured"),
-        ("kured asks us, and a pod may", healthy().gated_kured(&[]), None, &both, "kured"),
-        ("kured asks nobody, and a pod may", healthy().kured_with(&[]), None, &both, "pod"),
-        ("no kured, and a pod may", healthy(), None, POD, "pod"),
-        ("a pod was named", healthy().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
-        ("a person was named", healthy().gated_kured(&[]), Some("external"), IMAGE, "external"),
-        ("kured was named", healthy().gated_kured(&[]), Some("kured"), &both, "kured"),
+        ("kured is gated", healthy().gated_kured(&[]), None, IMAGE, "kured"),
+        ("kured is gated, pod is enabled", healthy().gated_kured(&[]), None, &both, "kured"),
+        ("kured is not gated, pod is enabled", healthy().kured_with(&[]), None, &both, "pod"),
+        ("no kured, pod is enabled", healthy(), None, POD, "pod"),
+        ("--action pod", healthy().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
+        ("--action external", healthy().gated_kured(&[]), Some("external"), IMAGE, "external"),
+        ("--action kured", healthy().gated_kured(&[]), Some("kured"), &both, "kured"),
+        ("--action kured, not gated: the gate decides", healthy().kured_with(&[]), Some("kured"), IMAGE, "kured"),
         (
-            "named, and its flags say otherwise: the gate judges",
-            healthy().kured_with(&[]),
-            Some("kured"),
-            IMAGE,
+            "kured already requests a reboot: no sentinel is needed",
+            healthy().gated_kured(&[]).annotated(),
+            None,
+            "",
             "kured",
         ),
-        ("kured wants one itself: no sentinel is needed", healthy().gated_kured(&[]).annotated(), None, "", "kured"),
         (
             "the same with a command",
             healthy().gated_kured(&["--reboot-sentinel-command=x"]).annotated(),
@@ -66,18 +66,18 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             None,
             IMAGE,
             Exit::Usage,
-            &["who makes the node go down? kured is not installed, and action `pod` is not enabled", "maint run NODE"],
+            &[
+                "no action can reboot the node: kured is not installed, and action `pod` is not enabled",
+                "maint run NODE",
+            ],
         ),
         (
-            "kured asks nobody, no pod",
+            "kured is not gated, no pod",
             healthy().kured_with(&[]),
             None,
             IMAGE,
             Exit::Usage,
-            &[
-                "kured does not ask maint before it reboots (maint doctor tells why), and action `pod`",
-                "maint run NODE",
-            ],
+            &["kured does not query maint before it reboots (see `maint doctor`), and action `pod`", "maint run NODE"],
         ),
         ("no kured", healthy(), Some("kured"), IMAGE, Exit::Usage, &["kured is not installed: no DaemonSet runs it"]),
         (
@@ -89,7 +89,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             &["no [kured.sentinel] image is set", "--config FILE", "--action pod"],
         ),
         (
-            "no image, and a pod may: it is not taken for it",
+            "no image: no fallback to an enabled pod",
             healthy().gated_kured(&[]),
             None,
             POD,
@@ -102,12 +102,11 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             Some("kured"),
             IMAGE,
             Exit::Usage,
-            &[
-                "kured asks the command `needs-restarting -r` (--reboot-sentinel-command of DaemonSet kube-system/kured)",
-            ],
+            &["kured runs the command `needs-restarting -r` (--reboot-sentinel-command of DaemonSet \
+                 kube-system/kured)"],
         ),
         (
-            "a wish that somebody else may have sent",
+            "a request that may not be from kured",
             healthy().gated_kured(&[]).kured_request("w", ELSEWHERE),
             Some("kured"),
             "",
@@ -120,7 +119,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             None,
             POD,
             Exit::Error,
-            &["you lack the right to list daemonsets.apps", "maint-operator has it"],
+            &["you do not have permission to list daemonsets.apps", "granted by maint-operator"],
         ),
         (
             "a server that fails",
@@ -128,7 +127,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             None,
             POD,
             Exit::Unknown,
-            &["whether kured asks maint first is not known", "maint doctor"],
+            &["cannot determine whether kured queries maint", "maint doctor"],
         ),
     ];
     for (row, cluster, action, settings, exit, parts) in rows {
@@ -137,7 +136,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
         for part in parts {
             assert!(text.contains(part), "{row}: no `{part}` in {text}");
         }
-        assert!(text.contains("\n  what helps: "), "{row}: {text}");
+        assert!(text.contains("\n  hint: "), "{row}: {text}");
         assert_eq!(cluster.writes(), Vec::<String>::new(), "{row}");
     }
 }
@@ -145,7 +144,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
 #[tokio::test(start_paused = true)]
 async fn supersedes_kureds_request_and_keeps_its_query() {
     let rows: [(&str, Option<&str>, Value); 2] =
-        [("by kured", None, json!(BY_KURED)), ("by a pod: nobody waits for a question", Some("pod"), Value::Null)];
+        [("by kured", None, json!(BY_KURED)), ("by a pod: the query is not needed", Some("pod"), Value::Null)];
     for (row, action, expected) in rows {
         let cluster = healthy().gated_kured(&[]).kured_request("w", BY_KURED);
         assert_eq!(reboot(&cluster, action, "").await, (Exit::Success, String::new()), "{row}");
@@ -154,7 +153,7 @@ async fn supersedes_kureds_request_and_keeps_its_query() {
         assert_eq!(created["metadata"]["annotations"]["maint.dev/asked"], expected, "{row}");
         assert_eq!(created["spec"]["trigger"], "manual", "{row}");
     }
-    // A wish of an earlier boot says nothing of this one.
+    // A request from an earlier boot does not apply to the current one.
     let cluster = healthy().gated_kured(&[]).kured_request("w", BY_KURED);
     cluster.boot("b2");
     assert_eq!(reboot(&cluster, Some("kured"), "").await.0, Exit::Usage);

@@ -1,4 +1,4 @@
-//! What the runbooks tell a person to type is taken by the command line.
+//! Checks that every maint command in the runbooks parses.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use clap::Parser as _;
 
 use super::Cli;
 
-/// The words of a line up to a comment or a pipe; what is in double quotes becomes one word.
+/// Splits a line into arguments, up to a comment or a pipe. A double-quoted string becomes one argument.
 fn arguments(line: &str) -> Vec<String> {
     let plain: String = line
         .split('"')

@@ -1,4 +1,4 @@
-//! The CustomResourceDefinitions, with the rules of what may change after creation.
+//! The CustomResourceDefinitions and their validation rules.
 
 use kube_core::CustomResourceExt;
 use serde_json::{Value, json};
@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use super::record::{Maintenance, MaintenanceReport};
 use super::{Action, Strategy, Trigger};
 
-/// Both CRDs as they are applied.
+/// Returns both CRDs, ready to apply.
 ///
 /// # Errors
-/// If a generated schema is no JSON, which a test rules out.
+/// If a generated schema cannot be serialized as JSON.
 pub fn crds() -> Result<Vec<Value>, serde_json::Error> {
     let mut maintenance = serde_json::to_value(Maintenance::crd())?;
     let report = serde_json::to_value(MaintenanceReport::crd())?;
@@ -21,11 +21,11 @@ pub fn crds() -> Result<Vec<Value>, serde_json::Error> {
 
 const SPEC_SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
 
-/// Written once at creation.
+/// Fields that cannot change after creation.
 const IMMUTABLE: &[&str] = &["nodeName", "scope", "action", "trigger"];
-/// Fixed as well, and may be left out.
+/// Optional fields that cannot be added, changed or removed after creation.
 const IMMUTABLE_OPTIONAL: &[&str] = &["strategy", "startTimeoutSeconds", "bootID"];
-/// Said once: a second one cannot take its place, so two programs never run one command.
+/// Fields that can be set only once, so that two clients never run the same command.
 const WRITE_ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
 
 fn rules() -> Vec<Value> {
@@ -34,35 +34,35 @@ fn rules() -> Vec<Value> {
     let mut rules = vec![
         rule(
             format!("self.action in {}", list(Action::ALL.iter().map(|action| action.as_str()).collect())),
-            "action is none of ours",
+            "spec.action must be one of: kured, pod, external",
         ),
         rule(
             format!("self.trigger in {}", list(Trigger::ALL.iter().map(|trigger| trigger.as_str()).collect())),
-            "trigger is none of ours",
+            "spec.trigger must be one of: manual, unattended",
         ),
         rule(
             format!(
                 "!has(self.strategy) || self.strategy in {}",
                 list(Strategy::ALL.iter().map(|strategy| strategy.as_str()).collect())
             ),
-            "strategy is none of ours",
+            "spec.strategy must be one of: cordon-only, drain",
         ),
     ];
     for field in IMMUTABLE {
-        rules.push(rule(format!("self.{field} == oldSelf.{field}"), &format!("{field} cannot change")));
+        rules.push(rule(format!("self.{field} == oldSelf.{field}"), &format!("spec.{field} is immutable")));
     }
     for field in IMMUTABLE_OPTIONAL {
         rules.push(rule(
             format!(
                 "has(self.{field}) == has(oldSelf.{field}) && (!has(self.{field}) || self.{field} == oldSelf.{field})"
             ),
-            &format!("{field} cannot change"),
+            &format!("spec.{field} is immutable"),
         ));
     }
     for field in WRITE_ONCE {
         rules.push(rule(
             format!("!has(oldSelf.{field}) || (has(self.{field}) && self.{field} == oldSelf.{field})"),
-            &format!("{field} can be said once"),
+            &format!("spec.{field} can be set only once"),
         ));
     }
     rules

@@ -1,15 +1,15 @@
-//! Names that the configuration brings, usable wherever a built-in one is.
+//! Names defined in the configuration. They are interned so that they can be used wherever a built-in name can.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Deserializer, Serialize, de};
 
-/// Different words that a process keeps, and the bytes of one: together about a megabyte.
+/// Limits on the number of interned names and on the length of each, about 1 MB in total.
 const MAX_NAMES: usize = 4096;
 const MAX_BYTES: usize = 253;
 
-/// A name of letters, digits, `-`, `.` and `/` that is kept, once, for the life of the process.
+/// A name made of letters, digits, `-`, `.` and `/`, interned for the life of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct InternedName(&'static str);
@@ -17,7 +17,7 @@ pub struct InternedName(&'static str);
 impl InternedName {
     fn new(text: &str) -> Option<Self> {
         static INTERNED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-        // No part is empty, so that it cannot lead out of its place in a path.
+        // Empty segments are rejected, which prevents path traversal when the name is used in a URL.
         let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '-');
         if text.len() > MAX_BYTES || !text.split(['.', '/']).all(plain) {
             return None;
@@ -29,7 +29,7 @@ impl InternedName {
         interned.get(text).copied().map(Self)
     }
 
-    /// Its text.
+    /// Returns the name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         self.0
@@ -39,17 +39,18 @@ impl InternedName {
 impl<'de> Deserialize<'de> for InternedName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        Self::new(&text).ok_or_else(|| de::Error::custom(format!("`{text}` is no name of the API")))
+        Self::new(&text).ok_or_else(|| de::Error::custom(format!("`{text}` is not a valid API name")))
     }
 }
 
-/// The id of a custom gate: `custom-` and a kebab-case name, so that no built-in gate can ever have it.
+/// The ID of a custom gate: `custom-` followed by a kebab-case name. The prefix prevents collisions with built-in
+/// gates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct CustomId(InternedName);
 
 impl CustomId {
-    /// None where the text is no such id.
+    /// Returns `None` if the text is not a valid custom gate ID.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9'));
@@ -57,7 +58,7 @@ impl CustomId {
         fits.then(|| InternedName::new(text))?.map(Self)
     }
 
-    /// The id on the wire.
+    /// Returns the serialized ID.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         self.0.as_str()
@@ -68,7 +69,7 @@ impl<'de> Deserialize<'de> for CustomId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let invalid =
-            || format!("`{text}` is no id of a custom gate, wanted such as custom-ceph, of up to 63 characters");
+            || format!("`{text}` is not a valid custom gate ID, expected up to 63 characters such as custom-ceph");
         Self::parse(&text).ok_or_else(|| de::Error::custom(invalid()))
     }
 }

@@ -1,4 +1,4 @@
-//! A gate's answer.
+//! The result of evaluating a gate.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -9,37 +9,37 @@ use super::{GateId, Reason, Remediation};
 use crate::mutant;
 
 names! {
-    /// How a gate answered, from best to worst.
+    /// The status of a finding, from best to worst.
     Status, "status", {
-        /// It does not apply here, or this kind of input cannot answer it.
+        /// The gate does not apply, or cannot be evaluated from this kind of input.
         NotApplicable = "not-applicable",
-        /// Fine.
+        /// The gate passes.
         Pass = "pass",
-        /// Worth a look; does not stop a run.
+        /// Needs attention, but does not block a run.
         Warn = "warn",
-        /// Could not be judged: stops a run like a block.
+        /// The gate could not be evaluated. This blocks a run.
         Unknown = "unknown",
-        /// The run must not go on.
+        /// The gate blocks the run.
         Block = "block",
     }
 }
 
-/// One object's field that led to an answer.
+/// A field of an object that supports a finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Evidence {
     /// `Kind namespace/name`, or `Kind name`.
     pub object: String,
-    /// Path of the field as in the API, or a short phrase where it is computed from several.
+    /// The API field path, or a short description if the value is derived from several fields.
     pub field: String,
-    /// What was seen.
+    /// The observed value.
     pub value: String,
-    /// What would have passed.
+    /// The expected value.
     pub wanted: String,
 }
 
 impl Evidence {
-    /// Shorthand for the four texts.
+    /// Creates a piece of evidence.
     pub fn new(
         object: impl Into<String>,
         field: impl Into<String>,
@@ -64,46 +64,47 @@ impl From<&Evidence> for EvidenceRecord {
 }
 
 impl FindingRecord {
-    /// Whether it blocks or is unknown.
+    /// Whether the status is `block` or `unknown`.
     #[must_use]
     pub fn blocks(&self) -> bool {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
 }
 
-/// A gate's answer for one node at one moment.
+/// The result of one gate for one node at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
-    /// Which gate answered.
+    /// The gate that was evaluated.
     pub gate: GateId,
-    /// How.
+    /// The result.
     pub status: Status,
-    /// The one reason: the worst of what was found.
+    /// The reason for the most severe problem found.
     pub reason: Reason,
-    /// A sentence with names and numbers, no full stop at its end.
+    /// One sentence with names and numbers, without a final period.
     pub message: String,
-    /// What it was seen on, worst first, at most [`Finding::MAX_EVIDENCE`].
+    /// Supporting evidence, worst first, limited to [`Finding::MAX_EVIDENCE`] entries.
     pub evidence: Vec<Evidence>,
-    /// How many pieces of evidence were left out.
+    /// The number of evidence entries omitted.
     #[serde(skip_serializing_if = "is_zero")]
     pub evidence_left_out: usize,
-    /// Oldest observation that the answer rests on; none where nothing was asked.
+    /// The time of the oldest observation used, or `None` if nothing was read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_at: Option<Timestamp>,
-    /// Since when it is so, where the API tells.
+    /// When the condition started, if the API reports it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Timestamp>,
-    /// What would end it; none for what is fine.
+    /// How to resolve the problem, or `None` if there is no problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Remediation>,
 }
 
 impl Finding {
-    /// Evidence kept per finding; the rest is counted.
+    /// The maximum number of evidence entries per finding. Further entries are only counted.
     pub const MAX_EVIDENCE: usize = 20;
 
-    /// Whether this answer stops a run (a gate of policy `warn` never does: its status is lowered before).
+    /// Whether this finding blocks a run. Findings of a gate with policy `warn` never do, because their status has
+    /// already been lowered.
     #[must_use]
     pub fn blocks(&self) -> bool {
         mutant!(UnknownPasses if self.status == Status::Unknown => return false);

@@ -1,21 +1,21 @@
-//! Gate ids, moments, policies: the words of the gate table.
+//! The enums that describe gates (IDs, moments, policies) and the `names!` macro that declares them.
 
-/// A name that is none of ours, with the nearest one that is.
+/// An unrecognized name, with the closest known name as a suggestion.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown {kind} `{name}`{}; known: {}", nearest.as_ref().map(|n| format!(", did you mean `{n}`?")).unwrap_or_default(), known.join(", "))]
+#[error("unknown {kind} `{name}`{}: {}", nearest.as_ref().map_or_else(|| "; known".to_owned(), |n| format!(", did you mean `{n}`? Known")), known.join(", "))]
 pub struct UnknownName {
-    /// What kind of name was looked for: `gate`, `moment`, `reason` ...
+    /// The kind of name, such as `gate`, `moment` or `reason`.
     pub kind: &'static str,
     /// The name as given.
     pub name: String,
-    /// The most similar known name, if one is near.
+    /// The most similar known name, if any is close enough.
     pub nearest: Option<String>,
     /// All known names.
     pub known: Vec<String>,
 }
 
 impl UnknownName {
-    /// Builds the error and looks for the nearest of `known`.
+    /// Creates the error and finds the closest match in `known`.
     pub fn new(kind: &'static str, name: &str, known: Vec<String>) -> Self {
         let nearest = known
             .iter()
@@ -27,8 +27,10 @@ impl UnknownName {
     }
 }
 
-/// Declares a plain-string enum: variant, its name on the wire, its documentation. After `else` may stand a variant
-/// for names that are not known beforehand, whose type has `parse` and `as_str`; `ALL` does not have those.
+/// Declares an enum that is serialized as a plain string.
+///
+/// An optional variant after `else` holds names that are not known at compile time. Its inner type must provide `parse`
+/// and `as_str`, and it is not part of `ALL`.
 #[macro_export]
 macro_rules! names {
     ($(#[$meta:meta])* $type:ident, $kind:literal, { $($(#[$doc:meta])* $variant:ident = $name:expr,)* }
@@ -38,10 +40,10 @@ macro_rules! names {
         pub enum $type { $($(#[$doc])* $variant,)* $($(#[$open_doc])* $open($inner),)? }
 
         impl $type {
-            /// All of them, in the order of every output.
+            /// All variants, in output order.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// The name on the wire.
+            /// Returns the serialized name.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* $(Self::$open(name) => name.as_str(),)? }
@@ -95,49 +97,49 @@ macro_rules! names {
 pub use names;
 
 names! {
-    /// When a gate is asked.
+    /// The point in a run at which a gate is evaluated.
     Moment, "moment", {
-        /// Before the node is touched.
+        /// Before the node is changed.
         Start = "start",
-        /// While it is cordoned and drained, before each batch of evictions.
+        /// While the node is cordoned and draining, before each batch of evictions.
         Cordoned = "cordoned",
-        /// Right before the irreversible act, on fresh reads.
+        /// Immediately before the irreversible action, using fresh reads.
         Handover = "handover",
-        /// After the return, while the node is still cordoned.
+        /// After the node returns, while it is still cordoned.
         Verify = "verify",
-        /// After the uncordon: the cluster is whole again.
+        /// After the uncordon, until the cluster is healthy again.
         Settle = "settle",
     }
 }
 
 names! {
-    /// What a gate's answer is worth.
+    /// How a gate's findings affect a run.
     Policy, "policy", {
-        /// Block and unknown stop the run.
+        /// Findings with status `block` or `unknown` block the run.
         Require = "require",
-        /// They are shown and do not stop it.
+        /// Findings are reported but do not block the run.
         Warn = "warn",
-        /// The gate is not asked.
+        /// The gate is not evaluated.
         Off = "off",
     }
 }
 
 names! {
-    /// What follows from a scope for the node's pods.
+    /// How a scope treats the node's pods.
     Strategy, "strategy", {
         /// No pod is evicted.
         CordonOnly = "cordon-only",
-        /// Pods are evicted before the act.
+        /// Pods are evicted before the action.
         Drain = "drain",
     }
 }
 
 names! {
-    /// Who asks: a person, or something unattended. Window and mode bind the latter only.
+    /// How a run was requested. Windows and the mode apply only to unattended runs.
     Trigger, "trigger", {
-        /// A person typed it.
+        /// Requested by a user.
         Manual = "manual",
-        /// kured, an annotation, a condition or an uptime limit.
+        /// Requested by kured, an annotation, a condition or an uptime limit.
         Unattended = "unattended",
     }
 }

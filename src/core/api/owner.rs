@@ -1,127 +1,126 @@
-//! Small JSON documents that maint keeps in annotations and in its ConfigMap: who owns a cordon, who holds a node,
-//! which boot was proven, who halted everything.
+//! Small JSON documents that maint stores in annotations and in its ConfigMap: cordon owner, hold, verified boot, halt
+//! and kured's last query.
 //!
-//! People edit these by hand at three in the morning. A document that cannot be read is therefore its own answer
-//! ([`UnreadableDocument`]), never "not there": the gates turn it into an unknown. Fields that this version does not
-//! know are left alone.
+//! Users may edit them by hand. An invalid document is therefore an error ([`UnreadableDocument`]) that gates report as
+//! unknown; it is never treated as absent. Unknown fields are ignored.
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Node annotation `maint.dev/owner`: the run that the cordon belongs to, written in the same request as the cordon.
+/// Node annotation `maint.dev/owner`: the run that owns the cordon. It is written in the same request as the cordon.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Owner {
-    /// uid of the Maintenance; never empty.
+    /// UID of the Maintenance. Never empty.
     pub maintenance: String,
-    /// Term of the leader that wrote it last.
+    /// Term of the leader that last wrote the annotation.
     pub term: i64,
 }
 
-/// Node annotation `maint.dev/hold`: nothing of ours touches the node until it is over.
+/// Node annotation `maint.dev/hold`: maint does not change the node until the hold ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
-    /// Who holds it.
+    /// The user who set the hold.
     pub by: String,
-    /// Why.
+    /// The reason for the hold.
     pub reason: String,
-    /// When it is over by itself; none means until `maint release`.
+    /// When the hold expires. If unset, it lasts until `maint release`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
 }
 
-/// Node annotation `maint.dev/proven`: the boot that a run or a post-check found good.
+/// Node annotation `maint.dev/proven`: the boot that a run or a post-check verified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VerifiedBoot {
-    /// `status.nodeInfo.bootID` of that boot; never empty.
+    /// `status.nodeInfo.bootID` of that boot. Never empty.
     #[serde(rename = "bootID")]
     pub boot_id: String,
-    /// When it was found good.
+    /// When the boot was verified.
     pub at: Timestamp,
 }
 
-/// Key `halt` of ConfigMap `maint-control`: everything waits until it is over.
+/// Key `halt` of ConfigMap `maint-control`: all runs wait until the halt ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Halt {
-    /// Who halted.
+    /// The user who set the halt.
     pub by: String,
-    /// Why.
+    /// The reason for the halt.
     pub reason: String,
-    /// Since when.
+    /// When the halt started.
     pub since: Timestamp,
-    /// When it is over by itself; none means until `maint unhalt`.
+    /// When the halt expires. If unset, it lasts until `maint unhalt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
 }
 
-/// Annotation `maint.dev/asked` of a record: the last question of kured for its node that any replica heard and wrote
-/// down (at most every ten minutes, and once for each new `epoch`).
+/// Maintenance annotation `maint.dev/asked`: kured's last recorded query for the node. Any replica writes it, at most
+/// every ten minutes and once for each new `epoch`.
 ///
-/// `epoch` is what makes it a proof without comparing clocks: the leader raises `status.kured.askEpoch` after it saw
-/// something done (the cordon, the lock taken), a replica copies the epoch that it read *after* the question came in,
-/// and answers no. kured's ticks are serial, so whatever it does after that answer it does on a later look at the
-/// cluster.
+/// `epoch` orders events without comparing clocks. The leader increments `status.kured.askEpoch` after it observes a
+/// change (the cordon, or the lock being taken). A replica records the epoch that it read *after* the query arrived,
+/// and refuses the reboot. kured's ticks are sequential, so whatever kured does after that response is based on a later
+/// view of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LastQuery {
-    /// When, by the clock of the replica that heard it; for people and for the end of a wish.
+    /// When the query arrived, by the receiving replica's clock. Used for display and to expire a reboot request.
     pub at: Timestamp,
-    /// What it heard: `go`, or the name of the refusal.
+    /// The response: `go`, or the name of the refusal.
     pub answer: String,
-    /// `status.kured.askEpoch` of the record as it was read after the question came in; 0 before there was one.
+    /// `status.kured.askEpoch` as read after the query arrived, or 0 if it was not set yet.
     #[serde(default)]
     pub epoch: i64,
-    /// Where it came from.
+    /// Where the query came from.
     pub source: QueryOrigin,
 }
 
-/// Where a question came from, as far as its sender's address tells.
+/// Where a query came from, based on the sender's address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QueryOrigin {
     /// The address of kured's pod on the node, or of the node.
     Kured,
-    /// Another address: somewhere between kured and us addresses are rewritten, or it was somebody else.
+    /// Any other address: either the source address was translated, or the sender was not kured.
     Elsewhere,
 }
 
-/// A document that is there and cannot be understood.
+/// A document that exists but cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("is no readable {kind} document: {problem}")]
+#[error("is not a valid {kind} document: {problem}")]
 pub struct UnreadableDocument {
     /// `owner`, `hold`, `proven`, `halt` or `asked`.
     pub kind: &'static str,
-    /// What is wrong, with the path.
+    /// The problem, including the field path.
     pub problem: String,
 }
 
-/// One of the documents of this file.
+/// A JSON document stored in an annotation or a ConfigMap.
 pub trait Document: DeserializeOwned {
-    /// Its name in errors, which is also its key.
+    /// The document's key, also used as its name in errors.
     const KIND: &'static str;
 
-    /// What serde cannot see, such as an empty uid.
+    /// Checks what serde cannot, such as an empty UID.
     ///
     /// # Errors
-    /// The problem in words.
+    /// A description of the problem.
     fn validate(&self) -> Result<(), String> {
         Ok(())
     }
 
-    /// Reads it.
+    /// Parses and validates the document.
     ///
     /// # Errors
-    /// If the text is no JSON object with the wanted fields.
+    /// If the text is not a JSON object with the expected fields.
     fn parse(text: &str) -> Result<Self, UnreadableDocument> {
         let unreadable = |problem: String| UnreadableDocument { kind: Self::KIND, problem };
         let value: serde_json::Value = serde_json::from_str(text).map_err(|error| unreadable(error.to_string()))?;
-        // Derived readers take a list for a struct as well; nobody means that.
+        // Derived deserializers also accept an array for a struct.
         if !value.is_object() {
-            return Err(unreadable("it is no JSON object".to_owned()));
+            return Err(unreadable("expected a JSON object".to_owned()));
         }
         let document: Self = serde_path_to_error::deserialize(value).map_err(|error| unreadable(error.to_string()))?;
         document.validate().map_err(unreadable)?;
@@ -167,7 +166,7 @@ impl Document for LastQuery {
     }
 }
 
-/// Whether something that ends at `until` is over; without an end it never is.
+/// Whether `until` has been reached. `None` never expires.
 #[must_use]
 pub fn is_expired(until: Option<Timestamp>, now: Timestamp) -> bool {
     until.is_some_and(|until| now >= until)
@@ -206,18 +205,18 @@ mod tests {
     fn invalid_documents_report_the_problem() {
         let rows = [
             ("empty", "", "EOF while parsing a value"),
-            ("a bare word", "true", "it is no JSON object"),
-            ("a list", r#"["u-1", 7]"#, "it is no JSON object"),
+            ("a bare word", "true", "expected a JSON object"),
+            ("a list", r#"["u-1", 7]"#, "expected a JSON object"),
             ("a field is missing", r#"{"term": 7}"#, "missing field `maintenance`"),
             ("null", r#"{"maintenance": null, "term": 7}"#, "maintenance: invalid type: null"),
-            ("odd type", r#"{"maintenance": "u-1", "term": "7"}"#, "term: invalid type: string"),
+            ("wrong type", r#"{"maintenance": "u-1", "term": "7"}"#, "term: invalid type: string"),
             ("negative", r#"{"maintenance": "u-1", "term": -7}"#, "term is negative"),
             ("empty uid", r#"{"maintenance": "", "term": 7}"#, "maintenance is empty"),
         ];
         for (row, text, problem) in rows {
             let error = Owner::parse(text).expect_err(row);
             assert!(error.problem.contains(problem), "{row}: {error}");
-            assert!(error.to_string().starts_with("is no readable owner document: "), "{row}: {error}");
+            assert!(error.to_string().starts_with("is not a valid owner document: "), "{row}: {error}");
         }
         assert!(Hold::parse(r#"{"by":"anna","reason":"disk","until":"tomorrow"}"#).is_err());
         assert!(Hold::parse(r#"{"by":"anna","reason":"disk","until":0}"#).is_err());

@@ -1,53 +1,53 @@
-//! Phases of a run, actions, and why a run ended or waits.
+//! The phases, actions, outcomes and notification kinds of a run.
 
 use super::gate::names;
 
 names! {
-    /// Where a run is.
+    /// The phase of a run.
     Phase, "phase", {
-        /// Wants to run: a wish. Not in flight.
+        /// Requested, but not in flight yet.
         Pending = "Pending",
         /// The cordon is being written.
         Cordoning = "Cordoning",
         /// Pods are being evicted.
         Draining = "Draining",
-        /// The irreversible act is near.
+        /// Preparing and starting the irreversible action.
         Acting = "Acting",
         /// Committed: the node is going down and coming back.
         Returning = "Returning",
-        /// Proving the node while it is still cordoned.
+        /// Verifying the node while it is still cordoned.
         Verifying = "Verifying",
-        /// The cordon is being taken off.
+        /// The cordon is being removed.
         Uncordoning = "Uncordoning",
-        /// The cluster becomes whole again.
+        /// Waiting for the cluster to become healthy again.
         Settling = "Settling",
-        /// Before commit: everything of ours is put back.
+        /// Before the commit: maint is reverting its changes.
         BackingOut = "BackingOut",
-        /// After commit: our cordon stays on purpose and a person is told.
+        /// After the commit: maint keeps the cordon in place and sends a notification.
         Held = "Held",
-        /// Proven.
+        /// The node is verified and the cluster has settled.
         Succeeded = "Succeeded",
-        /// Not done; nothing of ours is left.
+        /// The run failed and maint's changes are reverted.
         Failed = "Failed",
-        /// Called off; nothing of ours is left.
+        /// The run was canceled and maint's changes are reverted.
         Cancelled = "Cancelled",
     }
 }
 
 impl Phase {
-    /// No further step follows.
+    /// Whether the run has ended.
     #[must_use]
     pub const fn is_terminal(self) -> bool {
         matches!(self, Self::Succeeded | Self::Failed | Self::Cancelled)
     }
 
-    /// Its node counts as unavailable through us.
+    /// Whether the run makes its node count as unavailable.
     #[must_use]
     pub const fn is_in_flight(self) -> bool {
         !self.is_terminal() && !matches!(self, Self::Pending)
     }
 
-    /// The reboot can no longer be prevented.
+    /// Whether the reboot can no longer be prevented.
     #[must_use]
     pub const fn is_committed(self) -> bool {
         matches!(self, Self::Returning | Self::Verifying | Self::Uncordoning | Self::Settling | Self::Held)
@@ -55,51 +55,52 @@ impl Phase {
 }
 
 names! {
-    /// Who makes the node go down.
+    /// What performs the reboot.
     Action, "action", {
-        /// kured, which asks maint before it takes its lock and reboots.
+        /// kured, which queries maint before it takes its lock and reboots.
         Kured = "kured",
         /// A short-lived privileged pod runs the configured command.
         Pod = "pod",
-        /// A person, or the program that `maint run` starts.
+        /// A user, or the command that `maint run` starts.
         External = "external",
     }
 }
 
 names! {
-    /// Why a run ended or waits, beside the reasons of the gates.
+    /// Why a run ended or is waiting, in addition to the gate reasons.
     Outcome, "outcome", {
-        /// Proven and settled.
+        /// The node is verified and the cluster has settled.
         Proven = "Proven",
-        /// The node was rebooted by somebody else before we acted; it was proven all the same.
+        /// The node was rebooted outside the run before the action. maint verified it anyway.
         RebootedElsewhere = "RebootedElsewhere",
-        /// Somebody took our cordon off.
+        /// maint's cordon was removed externally.
         CordonRemoved = "CordonRemoved",
-        /// The Node object is gone or another one.
+        /// The Node object was deleted or replaced.
         NodeReplaced = "NodeReplaced",
-        /// Pods did not go in time.
+        /// The drain timed out.
         DrainDeadline = "DrainDeadline",
-        /// Evictions that no try can change: a right is missing, or the API server does not understand us.
+        /// Evictions fail in a way that retries cannot fix: a permission is missing, or the API server rejects the
+        /// request as invalid.
         EvictionsRefused = "EvictionsRefused",
-        /// Gates did not agree in time after the cordon.
+        /// The gates did not pass in time after the cordon.
         HandoverTimeout = "HandoverTimeout",
         /// The window closed before the reboot was committed.
         WindowClosed = "WindowClosed",
-        /// It could not start in time.
+        /// The run could not start in time.
         StartTimeout = "StartTimeout",
-        /// Somebody holds the node back.
+        /// The node is on hold.
         NodeOnHold = "NodeOnHold",
-        /// Another node fails or was cordoned.
+        /// Another node failed or was cordoned.
         OtherNodeUnavailable = "OtherNodeUnavailable",
-        /// A person cancelled it.
+        /// A user canceled the run.
         Cancelled = "Cancelled",
-        /// A newer request took its place.
+        /// A newer request replaced this one.
         Superseded = "Superseded",
-        /// Whoever wished it no longer does: the node booted since, or kured no longer asks.
+        /// The reboot request no longer applies: the node has rebooted, or kured has stopped querying.
         WishWithdrawn = "WishWithdrawn",
-        /// The record was deleted.
+        /// The Maintenance was deleted.
         RecordDeleted = "RecordDeleted",
-        /// kured gave its lock up without a reboot: its drain or its reboot command failed.
+        /// kured released its lock without rebooting, because its drain or reboot command failed.
         KuredDrainFailed = "KuredDrainFailed",
         /// The action could not be started.
         ActionNotStarted = "ActionNotStarted",
@@ -107,35 +108,35 @@ names! {
         ActionFailed = "ActionFailed",
         /// The node did not come back in time.
         NodeNotBack = "NodeNotBack",
-        /// It is Ready in time, with the boot ID it had.
+        /// The node is Ready, but its boot ID has not changed.
         NodeDidNotReboot = "NodeDidNotReboot",
-        /// A gate stays red after the return.
+        /// A gate keeps failing after the node returned.
         NotVerified = "NotVerified",
-        /// The cluster is not whole after the uncordon, without progress.
+        /// The cluster is unhealthy after the uncordon and is making no progress.
         NotSettled = "NotSettled",
-        /// A person accepted it unproven.
+        /// A user accepted the node without verification.
         AcceptedUnproven = "AcceptedUnproven",
     }
 }
 
 names! {
-    /// What an outbox message is about.
+    /// The kind of a notification in the outbox.
     MessageKind, "message", {
         /// The node is about to be cordoned.
         Started = "started",
-        /// `go`: a person or program may act now.
+        /// `go`: the user or command may perform the action now.
         Go = "go",
-        /// Put back.
+        /// The run was rolled back.
         BackedOut = "backed-out",
-        /// A person is needed.
+        /// The run needs user action.
         Held = "held",
-        /// Over.
+        /// The run has ended.
         Finished = "finished",
         /// A window's report.
         Report = "report",
-        /// A post-check is red, or clear.
+        /// A post-check failed or passed.
         PostCheck = "post-check",
-        /// Pairs broke outside any run, or are healed.
+        /// Paths broke outside a run, or recovered.
         Matrix = "matrix",
         /// Something failed during a run that continues: the API, another node, or kured.
         Incident = "incident",

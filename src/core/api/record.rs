@@ -1,7 +1,7 @@
-//! The records: `Maintenance` and `MaintenanceReport` (`maint.dev/v1alpha1`).
+//! The custom resources `Maintenance` and `MaintenanceReport` (`maint.dev/v1alpha1`).
 //!
-//! Flat structs and plain texts: a schema is generated from them, and internally tagged enums break that. Texts that
-//! come from an enum of `api` are parsed where they are used; an unknown one never passes for a known one.
+//! The types are flat structs with string fields, because internally tagged enums break schema generation. Strings that
+//! represent an `api` enum are parsed where they are used, and an unknown value is never treated as a known one.
 
 mod action;
 mod canary;
@@ -24,7 +24,7 @@ pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WindowSpan,
 };
 
-/// Seconds from the first try of a message to giving it up, and the age at which one is too old to be begun.
+/// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
 pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
 
 impl Maintenance {
@@ -35,7 +35,7 @@ impl Maintenance {
     }
 }
 
-/// What somebody wants: one maintenance of one node.
+/// A request for one maintenance of one node.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "maint.dev",
@@ -64,267 +64,269 @@ impl Maintenance {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MaintenanceSpec {
-    /// The node.
+    /// Name of the node.
     pub node_name: String,
-    /// Why: a scope of the configuration.
+    /// The kind of maintenance: a built-in or configured scope, such as `reboot`.
     pub scope: String,
-    /// Who makes the node go down: `kured`, `pod` or `external`.
+    /// What performs the reboot: `kured`, `pod` or `external`.
     pub action: Lenient<Action>,
-    /// `manual` or `unattended`.
+    /// How the maintenance was requested: `manual` or `unattended`.
     pub trigger: Lenient<Trigger>,
-    /// Who asked, as far as known.
+    /// Who requested the maintenance, if known.
     #[serde(default)]
     pub requested_by: String,
-    /// Why, in the words of who asked.
+    /// The reason given by the requester.
     #[serde(default)]
     pub reason: String,
-    /// The boot that a wish is about: it ends when the node has another one.
+    /// The boot ID that the reboot request applies to. The request ends when the node's boot ID changes.
     #[serde(rename = "bootID", default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
-    /// A stronger strategy than the scope's, if a person chose one.
+    /// Replaces the scope's strategy with a stronger one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strategy: Option<Lenient<Strategy>>,
-    /// With action `external`: a program waits to claim the command; otherwise a person acts and says `done`.
+    /// With action `external`: true if a client is waiting to claim and run the command. Otherwise a user performs the
+    /// action and runs `maint done`.
     #[serde(default)]
     pub command_waits: bool,
-    /// Seconds in which it must start; a manual record ends Cancelled after them.
+    /// Seconds within which the run must start. After that, a manual Maintenance ends as Cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_timeout_seconds: Option<i64>,
-    /// Gates that a person waives.
+    /// Gates that a user has overridden.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
-    /// A person's word, see [`Word`]; the same holds for the four below.
+    /// Records that a user approved the maintenance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<OperatorCommand>,
-    /// Verify again now, go on when green, or (`accept`) as if green.
+    /// Verifies the node again and continues if it passes. With `accept`, continues without verification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resume: Option<OperatorCommand>,
-    /// Call it off.
+    /// Cancels the maintenance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cancel: Option<OperatorCommand>,
-    /// A program took the command; it runs at most once.
+    /// Set by the client that runs the command, so that the command runs at most once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claimed: Option<OperatorCommand>,
-    /// The external action is over.
+    /// Set when the external action has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub action_done: Option<OperatorCommand>,
-    /// Name of a newer record for the node that takes this one's place; a pending record then ends Cancelled.
+    /// Name of a newer Maintenance for the same node that replaces this one. A pending Maintenance then ends as
+    /// Cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub superseded_by: Option<String>,
 }
 
-/// A gate that a person waives, and why.
+/// A gate that a user has overridden.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Override {
-    /// Id of the gate.
+    /// ID of the gate.
     pub gate: String,
-    /// Why.
+    /// The reason for the override.
     pub reason: String,
-    /// Who.
+    /// The user who set the override.
     pub by: String,
 }
 
-/// A word of a person or program.
+/// A command from a user or client.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OperatorCommand {
-    /// Who.
+    /// Who issued the command.
     pub by: String,
-    /// When, RFC 3339 UTC.
+    /// When the command was issued, RFC 3339 UTC.
     pub at: Time,
-    /// `resume`, `cancel`: go on unproven.
+    /// For `resume` and `cancel`: continue without verifying the node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept: bool,
-    /// `actionDone`: the command failed.
+    /// For `actionDone`: the external command failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failed: bool,
-    /// `actionDone`: the exit code of a command that failed.
+    /// For `actionDone`: the exit code of the failed command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i64>,
 }
 
-/// What has been done and is known of a run. Written by the leader only.
+/// The observed state of a run. Only the leader writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MaintenanceStatus {
-    /// See `Phase`; empty means Pending.
+    /// The phase of the run. Empty means Pending.
     pub phase: Lenient<Phase>,
-    /// Generation of the spec that this status has seen.
+    /// The generation of the spec that this status reflects.
     pub observed_generation: i64,
-    /// Term of the leader that wrote it.
+    /// Term of the leader that wrote this status.
     pub term: i64,
-    /// Why it ended or waits: see `Outcome`, or the reason of a gate.
+    /// Why the run ended or is waiting: an outcome or a gate's reason.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub outcome: String,
-    /// One sentence for people.
+    /// A human-readable summary.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
-    /// Hash of the configuration that the frozen fields below come from.
+    /// Hash of the configuration in effect when the run started.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub config_hash: String,
-    /// Frozen at the start: `cordon-only` or `drain`.
+    /// `cordon-only` or `drain`. Fixed when the run starts.
     #[serde(skip_serializing_if = "Lenient::is_empty")]
     pub strategy: Lenient<Strategy>,
-    /// Frozen at the start: whether the boot ID must change.
+    /// Whether the boot ID must change. Fixed when the run starts.
     pub reboots: bool,
-    /// Frozen at the start.
+    /// The timeouts. Fixed when the run starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<Limits>,
-    /// Frozen at the start: the window that an unattended run began in.
+    /// The window in which an unattended run started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowRecord>,
-    /// When the present phase began, RFC 3339 UTC.
+    /// When the current phase started, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step_started_at: Option<Time>,
-    /// When it was last held; it stays after the run went on.
+    /// When the run last entered Held. It stays set after the run resumes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_at: Option<Time>,
-    /// Its deadline, absolute; while settling it is moved on by progress.
+    /// The deadline of the current phase. In Settling, progress extends it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline: Option<Time>,
-    /// Since when gates hold it up before commit.
+    /// When gates started blocking the run before the commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocked_since: Option<Time>,
-    /// Since when somebody's halt keeps it still before commit.
+    /// When a halt paused the run before the commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub halted_since: Option<Time>,
-    /// What was not whole at the last look while settling; a change of it is progress.
+    /// What was unhealthy at the last check in Settling. A change counts as progress.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub progress_mark: String,
-    /// Since when all is green in the present phase.
+    /// Since when all gates have passed in the current phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub green_since: Option<Time>,
-    /// Green sweeps in a row, and the instant of the last one counted.
+    /// The number of consecutive sweeps that passed.
     pub green_sweeps: i64,
-    /// Instant of the last sweep that was counted.
+    /// Time of the last sweep that was counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_sweep: Option<Time>,
-    /// The node before and after.
+    /// The state of the node before and after the action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeRecord>,
-    /// What is about to be made irreversible: written before it is.
+    /// The intent to perform the irreversible action. It is written before the action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub intent: Option<Intent>,
-    /// What passed between us and kured.
+    /// The state of the hand-over to kured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kured: Option<KuredRecord>,
-    /// When an intent was first written; from then on the act may come late, also after it was called off.
+    /// When an intent was first written. From then on the action can still happen late, even after a cancellation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offered_at: Option<Time>,
-    /// When it was committed.
+    /// When the run was committed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed_at: Option<Time>,
-    /// When the node was seen back.
+    /// When maint observed that the node had returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned_at: Option<Time>,
-    /// When our cordon was seen to be off after commit: we took it off, somebody did, or there never was one.
+    /// When maint observed, after the commit, that its cordon was removed or had never been set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cordon_off_at: Option<Time>,
-    /// Who accepted the present boot unproven (`resume --accept`), if somebody did.
+    /// The user who accepted the current boot without verification (`resume --accept`), if any.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub accepted_by: String,
-    /// The last `resume` that was dealt with: a word is obeyed once, whatever anybody's clock says.
+    /// The last `resume` that was handled. Each command is handled once, regardless of clock skew.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub heard_resume: Option<OperatorCommand>,
-    /// The last `cancel` that was dealt with after commit.
+    /// The last `cancel` that was handled after the commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub heard_cancel: Option<OperatorCommand>,
-    /// How BackingOut will end: `Failed` or `Cancelled`.
+    /// The phase that follows BackingOut: `Failed` or `Cancelled`.
     #[serde(skip_serializing_if = "Lenient::is_empty")]
     pub ends_as: Lenient<Phase>,
-    /// And why; `message` may say what it waits for meanwhile.
+    /// Why the run is backing out. Meanwhile, `message` can describe what it is waiting for.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub ends_because: String,
-    /// Findings that were not fine at the start, for "no worse than before".
+    /// Problems that existed when the run started. Later findings are compared against them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub baseline: Vec<FindingRecord>,
-    /// The latest findings that are not fine, worst first.
+    /// The latest findings that did not pass, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingRecord>,
-    /// The drain in numbers.
+    /// Progress of the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drain: Option<DrainRecord>,
     /// The workloads that had a Ready pod on the node when it was cordoned. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<WorkloadRecord>,
-    /// How the action, or the check before it, ended if it did not succeed.
+    /// Details of a failed action or preflight check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action_failure: Option<ActionFailure>,
     /// API outages and failures of other nodes during the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub incidents: Vec<Incident>,
-    /// The matrix before and after.
+    /// API server to kubelet reachability before and after the action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub matrix: Option<MatrixRecord>,
-    /// DNS over the run.
+    /// DNS availability during the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dns: Option<DnsRecord>,
-    /// The canary, where one was started.
+    /// The latest canary attempt, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<CanaryRecord>,
-    /// kstatus conditions and our own.
+    /// The kstatus conditions and maint's own conditions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<ConditionRecord>,
-    /// What happened, oldest first.
+    /// The events of the run, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timeline: Vec<TimelineEntry>,
-    /// Things that were odd and did not stop it.
+    /// Problems that did not block the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// Messages for people, queued in the same write as what they tell.
+    /// Notifications, queued in the same write as the change that they report.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outbox: Vec<OutboxEntry>,
 }
 
-/// Frozen limits, in seconds.
+/// The timeouts of a run, in seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Limits {
-    /// From the first eviction try to the last pod gone.
+    /// Time allowed from the first eviction attempt until the last pod is gone.
     pub drain_seconds: i64,
-    /// How long gates may hold it up after the cordon.
+    /// How long gates can block the run after the cordon.
     pub handover_seconds: i64,
-    /// From commit to Ready.
+    /// Time allowed from the commit until the node is Ready.
     pub return_seconds: i64,
-    /// From the return to all green.
+    /// Time allowed from the node's return until all gates pass.
     pub verify_seconds: i64,
-    /// Without progress after the uncordon.
+    /// Time allowed without progress after the uncordon.
     pub settle_seconds: i64,
 }
 
-/// The window that an unattended run began in.
+/// The window in which an unattended run started.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct WindowRecord {
-    /// Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened.
+    /// ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`.
     pub opening: String,
-    /// The hard stop, RFC 3339 UTC: a run that is not committed by then is put back.
+    /// When the window closes, RFC 3339 UTC. A run that is not committed by then is rolled back.
     pub ends_at: Time,
 }
 
-/// The node before and after.
+/// The state of the node before and after the action.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeRecord {
-    /// `metadata.uid`
+    /// UID of the Node.
     pub uid: String,
     /// Boot ID at the start.
     pub boot_id_before: String,
-    /// Boot ID after the return.
+    /// Boot ID after the node returned.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub boot_id_after: String,
-    /// Kernel at the start.
+    /// Kernel version at the start.
     pub kernel_before: String,
-    /// Kernel after the return.
+    /// Kernel version after the node returned.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kernel_after: String,
     /// Internal and external IP addresses at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses_before: Vec<String>,
-    /// Somebody else had cordoned it when a manual run began: that cordon stays.
+    /// The node was already cordoned when a manual run started. maint leaves that cordon in place.
     pub was_unschedulable: bool,
-    /// `namespace/name` of the DaemonSets that had a Ready pod there at the start, the first 100.
+    /// `namespace/name` of the first 100 DaemonSets that had a Ready pod on the node at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub daemon_sets: Vec<String>,
     /// `namespace/name` of the static pods that were Ready at the start.
@@ -342,77 +344,77 @@ pub struct WorkloadRecord {
     pub namespace: String,
     /// The controller's name.
     pub name: String,
-    /// Its Ready pods on all nodes.
+    /// The number of Ready pods across all nodes.
     pub ready: i64,
 }
 
-/// What is about to be made irreversible.
+/// The intent to perform the irreversible action.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Intent {
-    /// Boot ID that the act replaces; the act is void on any other.
+    /// The boot ID that the action applies to. The intent is void for any other boot.
     pub boot_id: String,
-    /// When it was decided.
+    /// When the intent was written.
     pub at: Time,
-    /// Until when a program may claim it; renewed only while the gates agree.
+    /// Until when a client can claim the action. It is extended only while the gates pass.
     pub valid_until: Time,
 }
 
-/// What passed between a run and kured. With action `kured` the intent is the grant: kured may take its lock once,
-/// while the intent is valid and on its boot.
+/// The state of the hand-over to kured. With action `kured`, the intent is the grant: kured can take its lock once,
+/// while the intent is valid and the boot ID is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KuredRecord {
-    /// Raised whenever a question must be heard that was asked after something was done; see annotation
-    /// `maint.dev/asked`.
+    /// Incremented when the run needs a kured query that is later than a given change. The annotation `maint.dev/asked`
+    /// records the epoch of the last query.
     pub ask_epoch: i64,
-    /// kured's `--period` in seconds, as it was at the hand-over: its next look is at most so far away. 0 before that.
+    /// kured's `--period` in seconds at the hand-over, which bounds the time to its next query. 0 before the hand-over.
     #[serde(skip_serializing_if = "is_zero")]
     pub period_seconds: i64,
-    /// Grants that were given and taken; a second one is the last.
+    /// The number of grants that kured has used. The limit is two.
     pub grants: i64,
-    /// kured's pods on the node when the grant was given, as `uid/restarts`, separated by commas.
+    /// kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub pod: String,
-    /// With it kured's lock is what committed the run: `created` of the node's entry as it was seen last.
+    /// The last observed `created` time of the node's entry in kured's lock. Set if kured's lock committed the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seen_lock: Option<String>,
-    /// Since when the lock no longer names the node although its boot is the same.
+    /// When the lock stopped naming the node while the boot ID was unchanged.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lock_gone_since: Option<Time>,
-    /// A grant that was offered and withdrawn: kured may still act on the `go` that it heard.
+    /// A withdrawn grant. kured might still act on a `go` that it already received.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub closing: Option<WithdrawnGrant>,
-    /// With another action than kured: when our hold of kured's lock was first seen.
+    /// With an action other than `kured`: when maint first observed that it held kured's lock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_since: Option<Time>,
-    /// While the wish waits: since when the present leader listens for kured's questions.
+    /// While the request is pending: when the current leader started listening for kured's queries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listening_since: Option<Time>,
-    /// The sentinel file that we put on the node, if we did.
+    /// The sentinel file that maint created on the node, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sentinel: Option<Sentinel>,
 }
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_zero(number: &i64) -> bool {
     *number == 0
 }
 
-/// A withdrawn grant, until it is proven that nobody acts on it any more.
+/// A withdrawn grant, tracked until kured can no longer act on it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct WithdrawnGrant {
-    /// When kured's lock was first seen in our hands.
+    /// When maint first observed that it held kured's lock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub taken_at: Option<Time>,
-    /// The epoch that kured must have asked in, and been refused in, before the lock is given back.
+    /// The epoch in which kured must have queried and been refused before maint releases the lock.
     pub epoch: i64,
-    /// kured's pods on the node as [`KuredRecord::pod`] has them, of the time of the grant: a change proves that the
+    /// kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`. A change shows that the
     /// old process is gone.
     pub pod: String,
-    /// kured took its lock with this grant and lost it: that we hold the lock stops nothing any more, only the end of
-    /// its work counts.
+    /// kured took its lock under this grant and then lost it. Holding the lock no longer stops kured, so maint waits
+    /// for kured to finish.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub used: bool,
 }
@@ -421,93 +423,93 @@ pub struct WithdrawnGrant {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Sentinel {
-    /// The file on the node.
+    /// Path of the file on the node.
     pub path: String,
-    /// When we asked for it.
+    /// When maint requested the file.
     pub asked_at: Time,
-    /// When it was taken away, or found to be gone.
+    /// When the file was removed or found to be missing.
     #[serde(skip_serializing_if = "Time::is_empty")]
     pub removed_at: Time,
 }
 
-/// A finding, kept.
+/// The stored result of a gate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FindingRecord {
-    /// Gate id.
+    /// ID of the gate.
     pub gate: String,
-    /// Status.
+    /// `not-applicable`, `pass`, `warn`, `unknown` or `block`.
     pub status: String,
-    /// Reason.
+    /// The PascalCase reason.
     pub reason: String,
-    /// Sentence.
+    /// A human-readable description.
     pub message: String,
-    /// Since when it is so, as far as that is known. RFC 3339 UTC.
+    /// When the condition started, if known. RFC 3339 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// What it was seen on, for "no worse than before"; cut.
+    /// Supporting evidence, used for comparison with the baseline. The list can be truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<EvidenceRecord>,
-    /// How many pieces of evidence were cut.
+    /// The number of evidence entries omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence_left_out: Option<i64>,
-    /// What would end it.
+    /// How to resolve the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<RemediationRecord>,
 }
 
-/// The way out of a finding, kept.
+/// How a finding can be resolved.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RemediationRecord {
-    /// What would unblock it.
+    /// What is needed to resolve the problem.
     pub needs: String,
-    /// Whether that comes without a person: yes, perhaps or no.
+    /// Whether the problem resolves without user action: `yes`, `perhaps` or `no`.
     pub heals: String,
-    /// When the wait ends that it depends on. RFC 3339 UTC.
+    /// When the relevant wait ends, RFC 3339 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait_ends: Option<Time>,
 }
 
-/// One object's field that led to a finding, kept.
+/// A field of an object that supports a finding.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EvidenceRecord {
-    /// `Kind namespace/name`.
+    /// The object, as `Kind namespace/name`.
     pub object: String,
-    /// The field.
+    /// Path of the field.
     pub field: String,
-    /// What was seen.
+    /// The observed value.
     pub value: String,
-    /// What would have passed.
+    /// The expected value.
     pub wanted: String,
 }
 
-/// The drain in numbers; lists are worst first and cut.
+/// Progress of the drain. Lists are sorted worst first and can be truncated.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DrainRecord {
-    /// Pods that were to go when the drain began.
+    /// The number of pods to evict when the drain started.
     pub planned: i64,
-    /// Evictions that the API accepted.
+    /// The number of evictions that the API server accepted.
     pub evicted: i64,
-    /// Pods still there.
+    /// The number of pods still on the node.
     pub left: i64,
-    /// Who is still there and why.
+    /// The remaining pods and what each is waiting for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<String>,
 }
 
-/// The matrix, compact.
+/// A summary of API server to kubelet reachability.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MatrixRecord {
-    /// `9/9` before the node was touched.
+    /// Reachable and total paths before the node was changed, such as `9/9`.
     pub before: String,
-    /// The same after its return.
+    /// Reachable and total paths after the node returned.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub after: String,
-    /// Pairs that are not green, as `server -> node: detail`.
+    /// Paths that did not pass, as `server -> node: detail`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub broken: Vec<String>,
 }
@@ -521,72 +523,72 @@ pub struct ConditionRecord {
     pub kind: String,
     /// True, False, Unknown.
     pub status: String,
-    /// PascalCase.
+    /// The PascalCase reason for the status.
     pub reason: String,
-    /// A sentence.
+    /// A human-readable description.
     pub message: String,
     /// When the status last changed.
     pub last_transition_time: Time,
-    /// Generation that it speaks of.
+    /// The generation of the spec that this condition reflects.
     pub observed_generation: i64,
 }
 
-/// Something that happened.
+/// An event in a run.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TimelineEntry {
-    /// When.
+    /// When the event happened.
     pub at: Time,
-    /// Phase that began.
+    /// The phase that the run entered.
     pub phase: Lenient<Phase>,
-    /// What.
+    /// A description of the event.
     pub message: String,
 }
 
-/// A message for people.
+/// A queued notification.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OutboxEntry {
-    /// Stable: a receiver may drop a second one.
+    /// A stable ID that receivers can use to drop duplicates.
     pub id: String,
-    /// See `MessageKind`.
+    /// `started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`.
     pub kind: String,
     /// `info`, `warning` or `critical`.
     pub severity: String,
-    /// The text.
+    /// The text of the notification.
     pub text: String,
-    /// When it was queued.
+    /// When the notification was queued.
     pub created_at: Time,
-    /// Tries so far.
+    /// The number of delivery attempts.
     #[serde(default)]
     pub attempts: i64,
-    /// Receivers that took it.
+    /// Receivers that accepted the notification.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub delivered_to: Vec<String>,
-    /// The last error, without secrets.
+    /// The last delivery error, with secrets removed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub last_error: String,
-    /// Receivers that have not taken it yet although it was tried.
+    /// Receivers for which delivery was attempted and has not succeeded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<PendingDelivery>,
 }
 
-/// A receiver that did not take a message yet.
+/// A receiver that has not accepted a notification yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PendingDelivery {
-    /// Its name in the configuration.
+    /// Name of the receiver in the configuration.
     pub receiver: String,
-    /// Tries so far.
+    /// The number of delivery attempts.
     pub attempts: i64,
-    /// The first one, RFC 3339 UTC.
+    /// Time of the first attempt, RFC 3339 UTC.
     pub first_attempt_at: Time,
-    /// The last one.
+    /// Time of the last attempt.
     pub last_attempt_at: Time,
-    /// Not before then; empty when given up.
+    /// Earliest time of the next attempt. Empty if maint has given up.
     #[serde(default, skip_serializing_if = "Time::is_empty")]
     pub next_attempt_at: Time,
-    /// It is not tried any more.
+    /// maint no longer retries the delivery.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub given_up: bool,
 }

@@ -1,4 +1,4 @@
-//! What would end a finding, and whether waiting is enough.
+//! What resolves a finding, and whether waiting is enough.
 
 use std::fmt;
 
@@ -10,45 +10,47 @@ use super::catalog::default_remediation;
 use super::gate::names;
 
 names! {
-    /// Whether something ends without a person, from best to worst.
+    /// Whether a problem resolves without user action, from best to worst.
     SelfResolving, "healing", {
-        /// Work or a wait that has an end.
+        /// It resolves when work in progress or a wait ends.
         Yes = "yes",
-        /// It depends on a cause that cannot be seen from here.
+        /// It depends on a cause that maint cannot observe.
         Perhaps = "perhaps",
-        /// It stays until somebody changes something.
+        /// It needs user action.
         No = "no",
     }
 }
 
-/// The way out of a finding. It is told and decides nothing: gates are asked again whatever it says.
+/// How a finding can be resolved. This is informational only: gates are evaluated again regardless.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Remediation {
-    /// What would unblock it; it goes on after "needs".
+    /// What is needed, as a phrase that follows the word "needs".
     pub needs: String,
-    /// Whether that comes without a person.
+    /// Whether the problem resolves without user action.
     pub heals: SelfResolving,
-    /// When the wait ends that it depends on, where that is a known instant.
+    /// When the relevant wait ends, if known.
     pub wait_ends: Option<Timestamp>,
 }
 
 impl Remediation {
-    /// What holds for a reason where its gate knows no more.
+    /// Returns the default remediation for a reason.
     #[must_use]
     pub fn of(reason: Reason) -> Self {
         let (heals, needs) = default_remediation(reason);
         Self { needs: needs.to_owned(), heals, wait_ends: None }
     }
 
-    /// The same with what a gate knows of this very case.
+    /// Overrides the defaults with what a gate knows about the specific case.
     #[must_use]
     pub fn with_resolution(self, heals: SelfResolving, wait_ends: Option<Timestamp>) -> Self {
         Self { heals, wait_ends, ..self }
     }
 
-    /// Of several problems that must all end, the first of which speaks: it heals as the hardest does, whose need is
-    /// named too, and waits as long as the last. None of none.
+    /// Combines the remediations of several problems, or returns `None` if there are none.
+    ///
+    /// The result names the needs of the first and of the hardest problem. It resolves like the hardest one, and its
+    /// wait ends with the latest one.
     #[must_use]
     pub fn combine(all: &[Self]) -> Option<Self> {
         let first = all.first()?;
@@ -58,7 +60,7 @@ impl Remediation {
         } else {
             format!("{}, and also {}", first.needs, hardest.needs)
         };
-        // A time would promise an end that does not come.
+        // An end time would be misleading if the problem needs user action.
         let wait_ends = all.iter().filter_map(|one| one.wait_ends).max().filter(|_| hardest.heals != SelfResolving::No);
         Some(Self { needs, heals: hardest.heals, wait_ends })
     }
@@ -67,12 +69,12 @@ impl Remediation {
 impl fmt::Display for Remediation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let heals = match self.heals {
-            SelfResolving::Yes => "heals by itself",
-            SelfResolving::Perhaps => "may heal by itself",
-            SelfResolving::No => "does not heal by itself",
+            SelfResolving::Yes => "resolves by itself",
+            SelfResolving::Perhaps => "may resolve by itself",
+            SelfResolving::No => "does not resolve by itself",
         };
         write!(f, "needs {}; {heals}", self.needs)?;
-        self.wait_ends.map_or(Ok(()), |at| write!(f, ", the wait ends at {at:.0}"))
+        self.wait_ends.map_or(Ok(()), |at| write!(f, " (wait ends at {at:.0})"))
     }
 }
 
@@ -87,14 +89,14 @@ mod tests {
             Remediation { needs: needs.to_owned(), heals, wait_ends }
         };
         let rows = [
-            ([one("a", SelfResolving::Yes, None), one("b", SelfResolving::Yes, None)], "needs a; heals by itself"),
+            ([one("a", SelfResolving::Yes, None), one("b", SelfResolving::Yes, None)], "needs a; resolves by itself"),
             (
                 [one("a", SelfResolving::Yes, Some(5)), one("a", SelfResolving::Perhaps, Some(9))],
-                "needs a; may heal by itself, the wait ends at 1970-01-01T00:00:09Z",
+                "needs a; may resolve by itself (wait ends at 1970-01-01T00:00:09Z)",
             ),
             (
                 [one("a", SelfResolving::Yes, Some(5)), one("b", SelfResolving::No, None)],
-                "needs a, and also b; does not heal by itself",
+                "needs a, and also b; does not resolve by itself",
             ),
         ];
         for (all, expected) in rows {

@@ -1,4 +1,4 @@
-//! The ids of what maint reads.
+//! The IDs of the sources that maint reads.
 
 use super::Moment;
 use super::gate::names;
@@ -13,7 +13,7 @@ macro_rules! source_table {
     ($callback:ident) => { $callback! {
         /// Core Nodes.
         Nodes = "nodes", nodes: Node, SPEC, Direct, Required;
-        /// Leases in `kube-node-lease` (the kubelets' heartbeats) and `kube-system` (is the controller manager alive?).
+        /// Leases in `kube-node-lease` (kubelet heartbeats) and `kube-system` (controller manager liveness).
         Leases = "leases", leases: Lease, SPEC, Direct, Required;
         /// DaemonSets: kured and its lock annotation.
         DaemonSets = "daemon-sets", daemon_sets: DaemonSet, SPEC, Direct, Required;
@@ -23,23 +23,23 @@ macro_rules! source_table {
         EndpointSlices = "endpoint-slices", endpoint_slices: EndpointSlice, SPEC, Direct, Required;
         /// Pods in the DNS namespace.
         DnsPods = "dns-pods", dns_pods: Pod, SPEC, Direct, Required;
-        /// All pods of the node that is asked about; of all nodes where none is named.
+        /// All pods on the target node, or on all nodes if there is no target.
         TargetPods = "target-pods", target_pods: Pod, ON_TARGET, Direct, Required;
-        /// The pods that act on nodes. Only a run asks.
+        /// Action pods. Read only during a run.
         ActionPods = "action-pods", action_pods: Pod, ACTIONS, Direct, Never;
-        /// The pods of the canary. Only a run with a canary asks.
+        /// Canary pods. Read only during a run with a canary.
         CanaryPods = "canary-pods", canary_pods: CanaryPod, SPEC, Direct, Never;
-        /// Pods of all namespaces that no node was found for: why a replacement does not come. Only a drain asks.
+        /// Unscheduled pods in all namespaces, which explain missing replacements. Read only during a drain.
         UnscheduledPods = "unscheduled-pods", unscheduled_pods: Pod, UNSCHEDULED, Direct, Never;
-        /// maint's own pods. Only a run asks.
+        /// maint's own pods. Read only during a run.
         OwnPods = "own-pods", own_pods: Pod, OWN, Direct, Never;
         /// The pods that run kured, on all nodes.
         KuredPods = "kured-pods", kured_pods: KuredPod, SPEC, Dependent, Required;
         /// Deployments in the DNS namespace.
         Deployments = "deployments", deployments: Deployment, SPEC, Direct, Required;
-        /// StatefulSets of all namespaces: a drain takes their pods one at a time. Only a run asks.
+        /// StatefulSets in all namespaces, whose pods are evicted one at a time. Read only during a run.
         StatefulSets = "stateful-sets", stateful_sets: StatefulSet, SPEC, Direct, Required;
-        /// ReplicaSets of all namespaces: how many pods a workload keeps without those of a node.
+        /// ReplicaSets in all namespaces, used to count the pods that a workload has on other nodes.
         ReplicaSets = "replica-sets", replica_sets: ReplicaSet, SPEC, Direct, Required;
         /// HorizontalPodAutoscalers in the DNS namespace.
         HorizontalPodAutoscalers = "horizontal-pod-autoscalers", horizontal_pod_autoscalers: HorizontalPodAutoscaler, SPEC, Direct, Required;
@@ -61,9 +61,9 @@ macro_rules! source_table {
         LonghornAttachments = "longhorn-attachments", longhorn_attachments: longhorn::Attachment, SPEC, Direct, Required;
         /// `clusters.postgresql.cnpg.io`.
         CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
-        /// The pods of CloudNativePG, on all nodes. Read only where there is a cluster.
+        /// CloudNativePG pods on all nodes. Read only if a CloudNativePG cluster exists.
         CnpgPods = "cnpg-pods", cnpg_pods: Pod, CNPG, Dependent, Required;
-        /// PersistentVolumes. Read only where a pod of the target has a claim.
+        /// PersistentVolumes. Read only if a pod on the target has a claim.
         PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;
         /// ValidatingWebhookConfigurations.
         ValidatingWebhooks = "validating-webhooks", validating_webhooks: Webhooks, SPEC, Direct, Required;
@@ -71,9 +71,9 @@ macro_rules! source_table {
         MutatingWebhooks = "mutating-webhooks", mutating_webhooks: Webhooks, MUTATING, Direct, Required;
         /// EndpointSlices of webhooks that fail closed and may run on the target.
         WebhookEndpoints = "webhook-endpoints", webhook_endpoints: EndpointSlice, OF_WEBHOOKS, FollowUp, Required;
-        /// Pods of all nodes, as far as room or an identity provider is in question.
+        /// Pods on all nodes, as needed to check capacity and identity providers.
         OtherPods = "other-pods", other_pods: Pod, OTHERS, FollowUp, Required;
-        /// The pods of the databases that the settings name by label.
+        /// The pods selected by `[[databases]]`.
         DatabasePods = "database-pods", database_pods: Pod, DATABASES, FollowUp, Required;
         /// The static pods of all nodes; in a large cluster, those of the control plane.
         StaticPods = "static-pods", static_pods: MirrorPod, SPEC, FollowUp, Required;
@@ -81,13 +81,13 @@ macro_rules! source_table {
         ControlPlanePods = "control-plane-pods", control_plane_pods: MirrorPod, CONTROL_PLANE, FollowUp, Required;
         /// The pods of the workloads that a run affects, on all nodes.
         WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Never;
-        /// The pods that network agents (Cilium, Calico, flannel ...) run in, on all nodes.
+        /// Network agent pods (Cilium, Calico, flannel and others) on all nodes.
         NetworkAgentPods = "network-agent-pods", network_agent_pods: Pod, NETWORK_AGENTS, Dependent, Required;
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.
         CiliumNodes = "cilium-nodes", cilium_nodes: CiliumNode, SPEC, Direct, Required;
-        /// `plans.upgrade.cattle.io`: what system-upgrade-controller does to nodes.
+        /// `plans.upgrade.cattle.io`: the plans of system-upgrade-controller.
         UpgradePlans = "upgrade-plans", upgrade_plans: upgrade::Plan, SPEC, Direct, Required;
-        /// Jobs of all namespaces: those that upgrade nodes and install charts.
+        /// Jobs in all namespaces, including those that upgrade nodes and install charts.
         Jobs = "jobs", jobs: Job, SPEC, Direct, Required;
         /// `kustomizations.kustomize.toolkit.fluxcd.io`.
         FluxKustomizations = "flux-kustomizations", flux_kustomizations: flux::Kustomization, SPEC, Direct, Required;
@@ -115,9 +115,9 @@ macro_rules! source_table {
         VolumeAttachments = "volume-attachments", volume_attachments: VolumeAttachment, SPEC, Direct, Required;
         /// ConfigMaps in maint's namespace: halt and state.
         ConfigMaps = "config-maps", config_maps: ConfigMap, SPEC, Direct, Required;
-        /// Our own records.
+        /// Maintenances.
         Maintenances = "maintenances", maintenances: Maintenance, SPEC, Direct, Required;
-        /// Our own reports: post-checks among them.
+        /// MaintenanceReports, including post-checks.
         MaintenanceReports = "maintenance-reports", maintenance_reports: MaintenanceReport, SPEC, Direct, Required;
     } };
 }
@@ -126,22 +126,22 @@ pub(crate) use source_table;
 macro_rules! declare_source_ids {
     ($($(#[$doc:meta])* $variant:ident = $name:literal, $field:ident: $type:ty, $($column:ident),*;)*) => {
         names! {
-            /// One row of the source table: a kind, or one part of a kind, that gates read.
+            /// A source that gates read: all objects of a kind, or a subset of them.
             SourceId, "source", {
                 $($(#[$doc])* $variant = $name,)*
-                /// `/readyz` of each expected API server, asked at its own address. Live only.
+                /// `/readyz` of each expected API server, queried at its own address. Live only.
                 ApiServers = "api-servers",
                 /// The matrix of API servers and kubelets. Live only.
                 Matrix = "matrix",
-                /// The alerts that fire, by the word of an Alertmanager or a Prometheus. Live only.
+                /// Firing alerts, from an Alertmanager or a Prometheus. Live only.
                 Alerts = "alerts",
-                /// The answers of the custom gates of moment `start`.
+                /// Results of the custom gates for moment `start`.
                 CustomAtStart = "custom-at-start",
-                /// The answers of the custom gates of moment `handover`.
+                /// Results of the custom gates for moment `handover`.
                 CustomAtHandover = "custom-at-handover",
-                /// The answers of the custom gates of moment `verify`.
+                /// Results of the custom gates for moment `verify`.
                 CustomAtVerify = "custom-at-verify",
-                /// The answers of the custom gates of moment `settle`.
+                /// Results of the custom gates for moment `settle`.
                 CustomAtSettle = "custom-at-settle",
             }
         }
@@ -150,7 +150,7 @@ macro_rules! declare_source_ids {
 source_table!(declare_source_ids);
 
 impl SourceId {
-    /// The answers of the custom gates of a moment; none where those are never asked.
+    /// Returns the source of the custom gate results for a moment, or `None` if custom gates are never evaluated then.
     #[must_use]
     pub const fn custom_at(moment: Moment) -> Option<Self> {
         match moment {

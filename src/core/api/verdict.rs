@@ -1,21 +1,21 @@
-//! The verdict over all findings: what the exit code and the first line say.
+//! The overall verdict of a set of findings. It determines the exit code and the first line of output.
 
 use crate::api::{Finding, Status};
 
 crate::api::names! {
-    /// May the node be touched?
+    /// Whether maintenance of the node may proceed.
     Verdict, "verdict", {
-        /// Yes.
+        /// No gate blocks or is unknown.
         Clear = "clear",
-        /// Some gate could not be judged; nothing blocks.
+        /// No gate blocks, but at least one could not be evaluated.
         Unknown = "unknown",
-        /// Some gate blocks.
+        /// At least one gate blocks.
         Blocked = "blocked",
     }
 }
 
 impl Verdict {
-    /// Blocks win over unknowns; both are shown.
+    /// Combines findings into a verdict. A block takes precedence over an unknown.
     #[must_use]
     pub fn of(findings: &[Finding]) -> Self {
         if findings.iter().any(|finding| finding.status == Status::Block) {
@@ -27,7 +27,7 @@ impl Verdict {
         }
     }
 
-    /// The process exit code: 0 fine, 3 blocked, 4 unknown.
+    /// The process exit code: 0 clear, 3 blocked, 4 unknown.
     #[must_use]
     pub const fn exit_code(self) -> u8 {
         match self {

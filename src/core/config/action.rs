@@ -1,8 +1,8 @@
-//! How nodes are made to go down.
+//! `[action]`: how nodes are rebooted.
 
 use serde::{Deserialize, Serialize};
 
-/// How nodes are made to go down.
+/// How nodes are rebooted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ActionSettings {
@@ -14,13 +14,13 @@ pub struct ActionSettings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PodAction {
-    /// Off by default: it needs a namespace that admits privileged pods.
+    /// Off by default, because it needs a namespace that admits privileged pods.
     pub enabled: bool,
-    /// That namespace.
+    /// Namespace of the pod.
     pub namespace: String,
-    /// Image with a shell and `nsenter`, pinned by digest; it must be on the node already.
+    /// Image with a shell and `nsenter`, pinned by digest. It must already be on the node.
     pub image: String,
-    /// The command, run in the host's namespaces after the boot ID was compared.
+    /// The command. It runs in the host's namespaces after the boot ID has been checked.
     pub command: Vec<String>,
 }
 

@@ -1,22 +1,22 @@
-//! Which alerts stop a run.
+//! `[alerts]`: which alerts block a run.
 
 use serde::{Deserialize, Serialize};
 
 use crate::api::Moment;
 
-/// Which alerts stop a run, where gate `alerts` is asked.
+/// Settings of the `alerts` gate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Alerts {
-    /// An Alertmanager (`http://host:port`), which knows silences; empty for none.
+    /// Alertmanager URL (`http://host:port`), or empty. Silenced alerts are ignored.
     pub alertmanager: String,
-    /// A Prometheus (`http://host:port`), where there is no Alertmanager to ask; empty for none.
+    /// Prometheus URL (`http://host:port`), or empty. Used only if no Alertmanager is configured.
     pub prometheus: String,
-    /// Names of alerts that do not count.
+    /// Names of alerts to ignore.
     pub ignore: Vec<String>,
-    /// Values of label `severity` that count; empty for all. An alert without the label counts always.
+    /// Values of the `severity` label that count, or empty for all. An alert without the label always counts.
     pub severities: Vec<String>,
-    /// When gate `alerts` is asked.
+    /// When the `alerts` gate is evaluated.
     pub moments: Vec<Moment>,
 }
 
@@ -33,7 +33,7 @@ impl Default for Alerts {
 }
 
 impl Alerts {
-    /// Who is asked, and where; none where nobody is configured.
+    /// Returns the server type and the URL to query, or `None` if no server is configured.
     #[must_use]
     pub fn endpoint(&self) -> Option<(&'static str, String)> {
         let of = |base: &str, path: &str| format!("{}{path}", base.trim_end_matches('/'));

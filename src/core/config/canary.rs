@@ -1,24 +1,24 @@
-//! The canary: a short pod that proves a returned node by using it.
+//! `[canary]`: a short-lived pod that verifies a node after it returns.
 
 use serde::{Deserialize, Serialize};
 
-/// A short pod on the returned node shows that it can pull, run and ask DNS.
+/// A short-lived pod checks that the returned node can pull an image, run a container and resolve DNS names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Canary {
-    /// Off by default: it needs the namespace and the rights of `deploy/canary`.
+    /// Off by default, because it needs the namespace and permissions in `deploy/canary`.
     pub enabled: bool,
     /// maint's own image.
     pub image: String,
-    /// Whether the registry is asked also where the image is on the node.
+    /// Whether to pull the image even if it is already on the node.
     pub always_pull: bool,
-    /// The full name that DNS is asked for.
+    /// The fully qualified name to resolve.
     pub name: String,
-    /// Queries over UDP, and as many over TCP.
+    /// Number of queries per protocol (UDP and TCP).
     pub queries: u16,
-    /// Queries that may be lost over each of the two.
+    /// Maximum number of lost queries per protocol.
     pub max_lost: u16,
-    /// Seconds for pull, start and queries; then the run is held.
+    /// Seconds allowed for the pull, the start and the queries. After that, the run is held.
     pub timeout_seconds: i64,
 }
 

@@ -1,4 +1,4 @@
-//! `[[custom]]`: gates that the owner of a cluster writes.
+//! `[[custom]]`: user-defined gates.
 
 use std::fmt;
 
@@ -7,36 +7,36 @@ use serde::{Deserialize, Serialize};
 use super::{PodSelection, Settings};
 use crate::api::{CustomId, GateId, InternedName, Moment, Policy};
 
-/// Stands for the name of the node that is asked about.
+/// Placeholder for the name of the target node.
 const NODE: &str = "$node";
-/// Bytes of an expression, a query, a URL or a runbook.
+/// Maximum size in bytes of an expression, query, URL or runbook.
 pub const MAX_SOURCE_BYTES: usize = 4096;
-/// Gates of one configuration; all are asked at once.
+/// Maximum number of custom gates. All of them are evaluated concurrently.
 pub const MAX_GATES: usize = 16;
 
 /// One gate. It has exactly one of `cel`, `promql` and `http`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CustomGate {
-    /// Its id in every output, and for `--override`.
+    /// The ID used in output and with `--override`.
     pub id: CustomId,
-    /// What its answer is worth, unless `[gates]` says otherwise.
+    /// The gate's policy, unless `[gates]` overrides it.
     #[serde(default = "default_policy")]
     pub policy: Policy,
-    /// When it is asked.
+    /// When the gate is evaluated.
     #[serde(default = "default_moments")]
     pub moments: Vec<Moment>,
-    /// How long its request may take.
+    /// Timeout of the gate's request.
     #[serde(default = "default_timeout_seconds")]
     pub timeout_seconds: u64,
-    /// What to do when it stops a run. Findings have the first line, `maint explain` all.
+    /// What to do when the gate blocks a run. Findings show the first line, and `maint explain` shows all of it.
     #[serde(default)]
     pub runbook: String,
-    /// An expression over objects of the API.
+    /// A CEL expression over API objects.
     pub cel: Option<Cel>,
-    /// A query of a Prometheus.
+    /// A Prometheus query.
     pub promql: Option<PromQl>,
-    /// A GET.
+    /// An HTTP GET request.
     pub http: Option<Http>,
 }
 
@@ -68,11 +68,11 @@ const fn default_over() -> CelInput {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Cel {
-    /// As in a manifest: `v1`, `apps/v1`.
+    /// The objects' API version, such as `v1` or `apps/v1`.
     pub api_version: InternedName,
-    /// As in a manifest.
+    /// The objects' kind.
     pub kind: InternedName,
-    /// The plural name, as in rights.
+    /// The plural resource name, as in RBAC rules.
     pub resource: InternedName,
     /// Only objects of this namespace.
     pub namespace: Option<String>,
@@ -81,20 +81,20 @@ pub struct Cel {
     /// Only objects with these labels.
     #[serde(default)]
     pub labels: PodSelection,
-    /// What the expression is given.
+    /// Whether the expression receives each object or the list.
     #[serde(default = "default_over")]
     pub over: CelInput,
-    /// What must be true.
+    /// The expression that must be true.
     pub expression: String,
-    /// Whether a selection without objects is judged too.
+    /// Whether an empty selection is evaluated too.
     #[serde(default)]
     pub allow_empty: bool,
 }
 
 crate::api::names! {
-    /// What an expression is given.
-    CelInput, "subject", {
-        /// One `object` after the other.
+    /// The input of an expression.
+    CelInput, "expression input", {
+        /// One `object` at a time.
         Each = "each",
         /// All at once, as `objects`.
         List = "list",
@@ -105,57 +105,57 @@ crate::api::names! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PromQl {
-    /// The Prometheus: `http://host:port`.
+    /// The Prometheus URL: `http://host:port`.
     pub url: String,
     /// The query.
     pub query: String,
-    /// Which answer is the good one.
+    /// The result that passes.
     #[serde(default = "default_expect")]
     pub expect: Expect,
 }
 
 crate::api::names! {
-    /// The good answer to a query.
+    /// The query result that passes.
     Expect, "expectation", {
         /// At least one sample, and each is 1.
         Ones = "ones",
-        /// No sample, as of an alert's rule that does not fire.
+        /// No samples, as for an alerting rule that is not firing.
         Nothing = "nothing",
     }
 }
 
-/// A GET.
+/// An HTTP GET request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Http {
-    /// What is fetched.
+    /// The URL to request.
     pub url: String,
-    /// The good status.
+    /// The expected status code.
     #[serde(default = "default_status")]
     pub status: u16,
-    /// Text that the body must have.
+    /// Text that the response body must contain.
     #[serde(default)]
     pub contains: String,
 }
 
-/// What a gate asks about one node.
+/// The check that a custom gate performs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CustomCheck {
-    /// Of the API.
+    /// A CEL expression over API objects.
     Cel(Cel),
-    /// Of a Prometheus.
+    /// A Prometheus query.
     PromQl(PromQl),
-    /// Of any server.
+    /// An HTTP request.
     Http(Http),
 }
 
 const WHILE_CORDONED: &[Moment] = &[Moment::Handover, Moment::Verify];
 const BEFORE_THE_REBOOT: &[Moment] = &[Moment::Start, Moment::Handover];
 
-/// Words that speak of what a run causes or cures, the moments at which it is so, and what it is.
+/// Conditions that a run itself causes or resolves: keywords, the affected moments, and an explanation.
 const SELF_DEPENDENCIES: &[(&[&str], &[Moment], &str)] = &[
     (&["unschedulable", "Unschedulable", "taint"], WHILE_CORDONED, "maint has cordoned the node"),
-    (&["robustness", "ceph.health", "ceph_health"], WHILE_CORDONED, "storage heals only after the uncordon"),
+    (&["robustness", "ceph.health", "ceph_health"], WHILE_CORDONED, "storage recovers only after the uncordon"),
     (
         &[
             "readyReplicas",
@@ -168,25 +168,25 @@ const SELF_DEPENDENCIES: &[(&[&str], &[Moment], &str)] = &[
         WHILE_CORDONED,
         "evicted pods may have to wait for the node",
     ),
-    (&["reboot_required", "RebootRequired", "kured-reboot"], BEFORE_THE_REBOOT, "the node still waits for its reboot"),
+    (&["reboot_required", "RebootRequired", "kured-reboot"], BEFORE_THE_REBOOT, "the node has not rebooted yet"),
     (&["ALERTS"], Moment::ALL, "alerts may fire because of the maintenance itself"),
-    (&["maint.dev", "maint_"], Moment::ALL, "that shows the very run that asks"),
+    (&["maint.dev", "maint_"], Moment::ALL, "the result includes the run itself"),
 ];
 
 impl CustomGate {
-    /// Its id among all gates.
+    /// Returns the gate's ID.
     #[must_use]
     pub const fn gate(&self) -> GateId {
         GateId::Custom(self.id)
     }
 
-    /// What its answer is worth under these settings.
+    /// Returns the gate's effective policy.
     #[must_use]
     pub fn policy_in(&self, settings: &Settings) -> Policy {
         settings.gates.get(&self.gate()).copied().unwrap_or(self.policy)
     }
 
-    /// What it asks, as it is written; none unless that is exactly one thing.
+    /// Returns the check as configured, or `None` unless exactly one is configured.
     #[must_use]
     pub fn check(&self) -> Option<CustomCheck> {
         match (&self.cel, &self.promql, &self.http) {
@@ -197,13 +197,14 @@ impl CustomGate {
         }
     }
 
-    /// Whether the answer differs from node to node.
+    /// Whether the check uses `$node`, so that its result depends on the node.
     #[must_use]
     pub fn is_per_node(&self) -> bool {
         self.check().is_some_and(|mut check| check.texts().iter().any(|text| text.contains(NODE)))
     }
 
-    /// What it asks about a node. None for a name that no Node can have: that could change the question.
+    /// Returns the check with `$node` substituted. Returns `None` for an invalid node name, which could alter the
+    /// check.
     #[must_use]
     pub fn check_for(&self, node: &str) -> Option<CustomCheck> {
         let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9' | '-'));
@@ -214,21 +215,22 @@ impl CustomGate {
         Some(check)
     }
 
-    /// Why it may wait, at one of these moments, for the very run that waits for it. Told by its words, so a guess.
+    /// Explains why the gate might deadlock by waiting for its own run at one of these moments. This is a keyword
+    /// heuristic.
     #[must_use]
     pub fn self_dependence(&self, moments: &[Moment]) -> Option<String> {
         let text = self.check()?.to_string();
         SELF_DEPENDENCIES.iter().find_map(|(keywords, when, why)| {
             let word = keywords.iter().find(|word| text.contains(**word))?;
             let moment = moments.iter().find(|moment| when.contains(moment))?;
-            Some(format!("may depend on what maint itself causes: it reads `{word}` at {moment}, when {why}"))
+            Some(format!("may depend on the run itself: it reads `{word}` at {moment}, when {why}"))
         })
     }
 }
 
 impl CustomCheck {
-    /// Whether something looks like the placeholder and is not replaced by the name alone: it would match no node, and a
-    /// gate that wants nothing on the node would hold for ever.
+    /// Whether the check contains a misspelled `$node`. It would match no node, so a gate that expects no matches would
+    /// always pass.
     pub(super) fn has_invalid_placeholder(mut self) -> bool {
         let is_typo = |rest: &str| match rest.strip_prefix("node") {
             Some(after) => after.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_'),
@@ -238,7 +240,7 @@ impl CustomCheck {
             || self.texts().iter().any(|text| text.split('$').skip(1).any(is_typo))
     }
 
-    /// The texts in which `$node` counts.
+    /// The fields in which `$node` is substituted.
     fn texts(&mut self) -> Vec<&mut String> {
         match self {
             Self::Cel(cel) => cel.name.iter_mut().chain([&mut cel.expression]).collect(),
@@ -249,7 +251,7 @@ impl CustomCheck {
 }
 
 impl Http {
-    /// Its URL without the query, which may hold a token.
+    /// Returns the URL without its query string, which might contain a token.
     #[must_use]
     pub fn url_without_query(&self) -> &str {
         self.url.split('?').next().unwrap_or_default()
@@ -257,7 +259,7 @@ impl Http {
 }
 
 impl Cel {
-    /// Which objects, in words.
+    /// Describes the selected objects.
     #[must_use]
     pub fn selection(&self) -> String {
         let labels = (!self.labels.is_empty()).then(|| self.labels.to_string());
@@ -272,25 +274,25 @@ impl Cel {
 impl fmt::Display for CustomCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Cel(cel) => write!(f, "`{}` of {}", cel.expression.trim(), cel.selection()),
-            Self::PromQl(PromQl { url, query, expect }) => write!(f, "`{}` gives {expect} at {url}", query.trim()),
+            Self::Cel(cel) => write!(f, "`{}` on {}", cel.expression.trim(), cel.selection()),
+            Self::PromQl(PromQl { url, query, expect }) => write!(f, "`{}` returns {expect} at {url}", query.trim()),
             Self::Http(probe) if probe.contains.is_empty() => {
-                write!(f, "{} answers {}", probe.url_without_query(), probe.status)
+                write!(f, "{} returns {}", probe.url_without_query(), probe.status)
             }
             Self::Http(probe) => {
-                write!(f, "{} answers {} with `{}`", probe.url_without_query(), probe.status, probe.contains)
+                write!(f, "{} returns {} with `{}`", probe.url_without_query(), probe.status, probe.contains)
             }
         }
     }
 }
 
 impl Settings {
-    /// The custom gates that are asked at a moment, in the order of the file.
+    /// Returns the enabled custom gates for a moment, in file order.
     pub fn custom_at(&self, moment: Moment) -> impl Iterator<Item = &CustomGate> {
         self.custom.iter().filter(move |gate| gate.moments.contains(&moment) && gate.policy_in(self) != Policy::Off)
     }
 
-    /// What is allowed and probably not meant.
+    /// Returns warnings about settings that are valid but probably unintended.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let required = self.custom.iter().filter(|gate| gate.policy_in(self) == Policy::Require);

@@ -1,4 +1,4 @@
-//! `[drain]`: what is done differently with pods that a rule selects.
+//! `[drain]`: rules that change how selected pods are drained.
 
 mod selector;
 
@@ -10,51 +10,50 @@ pub use selector::PodSelection;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DrainSettings {
-    /// Rules; the first that selects a pod counts.
+    /// The first rule that selects a pod applies.
     pub rules: Vec<DrainRule>,
 }
 
-/// One `[[drain.rules]]`: which pods, and what is done differently with them.
+/// One `[[drain.rules]]` entry: a selection of pods and how to drain them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DrainRule {
-    /// Its name, kebab-case: `maint plan` and reports name it.
+    /// The rule's kebab-case name, shown by `maint plan` and in reports.
     pub name: String,
-    /// Namespaces of the pods; none means all.
+    /// Namespaces of the pods. Empty means all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub namespaces: Vec<String>,
-    /// Labels of the pods, as `kubectl -l` takes them; empty means all.
+    /// Label selector in `kubectl -l` syntax. Empty means all.
     #[serde(default)]
     pub pods: PodSelection,
-    /// Whether they are evicted at all.
+    /// Whether the pods are evicted, skipped or waited for.
     #[serde(default = "Then::default_value")]
     pub then: Then,
-    /// Lower ones go first; 0 is the order of pods without a rule. maint's own pod is last whatever this says.
+    /// Lower values are evicted first. Pods without a rule have order 0. maint's own pod is always last.
     #[serde(default)]
     pub order: i32,
-    /// Seconds that they have to end, instead of what each pod says itself.
+    /// Overrides the pods' termination grace period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<i64>,
-    /// Evict also what would not come back elsewhere (no controller), and pods of a StatefulSet without waiting for the
-    /// one before to be Ready again. Budgets are respected all the same.
+    /// Also evicts pods without a controller, and evicts StatefulSet pods without waiting for the previous one to be
+    /// Ready. PodDisruptionBudgets still apply.
     #[serde(default)]
     pub force: bool,
 }
 
 crate::api::names! {
-    /// What is done with the pods of a rule.
+    /// What a rule does with its pods.
     Then, "treatment", {
-        /// They are evicted.
+        /// Evict the pods.
         Evict = "evict",
-        /// They stay, and the node counts as drained with them.
+        /// Leave the pods running. The node still counts as drained.
         Skip = "skip",
-        /// They are not evicted; the drain waits until they have finished, within its deadline.
+        /// Wait for the pods to finish, up to the drain deadline.
         WaitForCompletion = "wait-for-completion",
     }
 }
 
 impl Then {
-    /// What is done where a rule does not say.
     const fn default_value() -> Self {
         Self::Evict
     }

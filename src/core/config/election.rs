@@ -1,18 +1,18 @@
-//! Who of several replicas acts: the pace of the leader's Lease.
+//! `[election]`: leader election timing.
 
 use serde::{Deserialize, Serialize};
 
-/// The pace of the leader's Lease. A control-plane node that reboots makes the API blip, therefore the defaults are
-/// slower than client-go's 15, 10 and 2 seconds.
+/// Leader election timing. The defaults are longer than client-go's 15, 10 and 2 seconds, because rebooting a
+/// control-plane node briefly interrupts the API.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Election {
-    /// Seconds for which a Lease must be seen unchanged before another replica may take it.
+    /// Seconds for which the Lease must be observed unchanged before another replica can take it.
     pub lease_seconds: u32,
-    /// Seconds after the last good renewal (from before it was sent) at which the leader stops by itself. The distance
-    /// to `lease_seconds` is what clocks of different pace may differ by.
+    /// Seconds after sending the last successful renewal at which the leader steps down. The gap to `lease_seconds`
+    /// allows for clock drift.
     pub renew_deadline_seconds: u32,
-    /// Seconds between two renewals, or two looks of a waiting replica.
+    /// Seconds between renewals, and between polls by a standby replica.
     pub retry_seconds: u32,
 }
 

@@ -1,30 +1,30 @@
-//! kured, the partner that reboots.
+//! `[kured]`: the kured integration.
 
 use serde::{Deserialize, Serialize};
 
-/// kured, the partner that reboots. Its own configuration is read from its DaemonSet and pods.
+/// Settings of the kured integration. kured's own configuration is read from its DaemonSet and pods.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KuredSettings {
-    /// Host names beside `maint`, `maint.NAMESPACE` and `maint.NAMESPACE.svc...` under which kured's `--prometheus-url`
-    /// may reach us.
+    /// Host names that kured's `--prometheus-url` can use to reach maint, in addition to `maint`, `maint.NAMESPACE` and
+    /// `maint.NAMESPACE.svc...`.
     pub hosts: Vec<String>,
-    /// A real Prometheus (`http://host:port`) whose alerts block as well, as they did when kured asked it itself;
-    /// empty for none. Its failure blocks.
+    /// URL of a Prometheus (`http://host:port`) whose alerts also block reboots, as if kured queried it directly, or
+    /// empty. A failed query also blocks.
     pub prometheus: String,
-    /// Names of alerts that do not block; alerts of maint itself never do.
+    /// Names of alerts that do not block. maint's own alerts never block.
     pub ignore_alerts: Vec<String>,
-    /// The pod that puts kured's sentinel file on a node when a person asks for a reboot.
+    /// The pod that creates kured's sentinel file when a user requests a reboot.
     pub sentinel: SentinelPod,
 }
 
-/// The pod that puts kured's sentinel file on a node.
+/// The pod that creates kured's sentinel file on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SentinelPod {
-    /// Its namespace, which must admit pods with a host path.
+    /// Namespace of the pod. It must admit pods with a hostPath volume.
     pub namespace: String,
-    /// Image with `/bin/sh`, `touch` and `rm`, pinned by digest; without one `maint reboot` cannot ask kured.
+    /// Image with `/bin/sh`, `touch` and `rm`, pinned by digest. `maint reboot` needs it to trigger kured.
     pub image: String,
 }
 

@@ -1,4 +1,4 @@
-//! How the matrix is asked.
+//! `[matrix]`: how the paths from API servers to kubelets are probed.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use crate::api::names::POD_LOG;
 use crate::matrix::Probe;
 use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 
-/// How the matrix is asked.
+/// How the matrix is probed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct MatrixSettings {
-    /// What an API server is asked for, so that it dials a kubelet.
+    /// The request that makes an API server connect to a kubelet.
     pub probe: Probe,
-    /// Pairs up to which all are asked although the question is about one node.
+    /// Up to this number of paths, all paths are probed even if the check concerns one node.
     pub full_matrix_limit: usize,
-    /// Namespace of the pods whose logs probe `pod-log` asks for.
+    /// Namespace of the pods whose logs the `pod-log` probe requests.
     pub pod_log_namespace: String,
-    /// Seconds that probe `pod-log` leaves a pair alone before it asks.
+    /// Seconds for which the `pod-log` probe leaves a path idle before probing it.
     pub pod_log_period_seconds: i64,
 }
 
@@ -34,7 +34,7 @@ impl Default for MatrixSettings {
 }
 
 impl MatrixSettings {
-    /// The least time between two probes of a pair that are both a fresh dial.
+    /// The minimum interval between probes of a path that ensures a new connection for each.
     #[must_use]
     pub const fn period(&self) -> Duration {
         match self.probe {

@@ -1,4 +1,4 @@
-//! What the service looks at between runs.
+//! `[monitor]`: what the service monitors between runs.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct MonitorSettings {
-    /// Whether a post-check begins by itself when a node or an API server came back without a run of ours.
+    /// Whether a post-check starts automatically when a node or API server restarts outside a run.
     pub post_check: bool,
-    /// Seconds after which such a post-check turns red.
+    /// Seconds after which an automatic post-check fails.
     pub post_check_timeout_seconds: i64,
-    /// Least seconds between two looks at boot IDs and API servers.
+    /// Minimum seconds between polls of boot IDs and API servers.
     pub look_seconds: i64,
-    /// Least seconds between two sweeps of a matrix in which nothing changes; 0 for no sweeps.
+    /// Minimum seconds between sweeps while the matrix is unchanged. 0 disables sweeps.
     pub sweep_seconds: i64,
 }
 
@@ -23,7 +23,7 @@ impl Default for MonitorSettings {
 }
 
 impl MonitorSettings {
-    /// Whether there is anything to look for.
+    /// Whether post-checks or sweeps are enabled.
     #[must_use]
     pub const fn is_enabled(&self) -> bool {
         self.post_check || self.sweep_seconds > 0

@@ -1,74 +1,77 @@
-//! Who is told: receivers of messages. Their URLs and secrets are never in the configuration itself, only the file or
-//! the environment variable that holds them.
+//! `[notify]`: notification receivers.
+//!
+//! The configuration never contains URLs or secrets, only the name of the file or environment variable that holds them.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// Receivers of messages.
+/// Notification receivers.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Notify {
-    /// Webhooks that understand Slack's `{"text": ...}` and answer `ok`.
+    /// Webhooks that accept Slack's `{"text": ...}` and respond with `ok`.
     pub slack: Vec<SlackReceiver>,
-    /// Webhooks after Standard Webhooks 1.0.
+    /// Webhooks that follow Standard Webhooks 1.0.
     pub webhook: Vec<WebhookReceiver>,
 }
 
-/// A webhook that understands Slack's `{"text": ...}`. Its URL is a secret: whoever has it can post.
+/// A webhook that accepts Slack's `{"text": ...}`. Its URL is a secret, because it is enough to post messages.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SlackReceiver {
-    /// Name in records, logs and metrics; different from every other receiver's.
+    /// A unique name, used in the status, logs and metrics.
     pub name: String,
-    /// File with the URL, read anew at each message.
+    /// File that contains the URL. It is read again for each notification.
     pub url_file: Option<String>,
-    /// Environment variable with the URL; exactly one of the two is set.
+    /// Environment variable that contains the URL. Set either this or `url_file`.
     pub url_env: Option<String>,
-    /// Allow `http://`, where anyone on the way can read URL and text.
+    /// Allows `http://`, which sends the URL and the text unencrypted.
     pub allow_insecure: bool,
 }
 
-/// A webhook after Standard Webhooks 1.0: `webhook-id`, `webhook-timestamp`, and with a secret `webhook-signature`.
+/// A webhook that follows Standard Webhooks 1.0. Requests carry `webhook-id`, `webhook-timestamp` and, if a secret is
+/// set, `webhook-signature`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct WebhookReceiver {
-    /// Name in records, logs and metrics; different from every other receiver's.
+    /// A unique name, used in the status, logs and metrics.
     pub name: String,
-    /// File with the URL, read anew at each message.
+    /// File that contains the URL. It is read again for each notification.
     pub url_file: Option<String>,
-    /// Environment variable with the URL; exactly one of the two is set.
+    /// Environment variable that contains the URL. Set either this or `url_file`.
     pub url_env: Option<String>,
-    /// File with the signing secret, `whsec_` and base64 of 24 to 64 bytes. Without secret nothing is signed.
+    /// File that contains the signing secret: `whsec_` followed by 24 to 64 bytes in base64. Without a secret, requests
+    /// are not signed.
     pub secret_file: Option<String>,
-    /// Environment variable with the signing secret; at most one of the two is set.
+    /// Environment variable that contains the signing secret. Set at most one of this and `secret_file`.
     pub secret_env: Option<String>,
-    /// Allow `http://`, where anyone on the way can read URL and text.
+    /// Allows `http://`, which sends the URL and the text unencrypted.
     pub allow_insecure: bool,
 }
 
-/// Where a secret is.
+/// Where a secret is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SecretSource {
-    /// In a file, by its path.
+    /// The path of a file.
     File(String),
-    /// In an environment variable, by its name.
+    /// The name of an environment variable.
     Environment(String),
 }
 
-/// What is wrong with the receivers as configured.
+/// An error in the configuration of the receivers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotifyError {
     /// A receiver has no name.
-    #[error("[[notify.{kind}]] number {number} has no `name`")]
+    #[error("[[notify.{kind}]] entry {number} has no `name`")]
     NoName {
         /// `slack` or `webhook`.
         kind: &'static str,
-        /// Which, from 1.
+        /// The position of the entry, starting at 1.
         number: usize,
     },
-    /// Two receivers have one name: records could not tell who got a message.
-    #[error("two receivers are named `{0}`: records tell by name who got a message")]
+    /// Two receivers have the same name. Delivery is tracked by name.
+    #[error("two receivers are named `{0}`: names must be unique")]
     DuplicateName(String),
     /// Neither or both of `..._file` and `..._env` are set.
     #[error("receiver `{receiver}`: set exactly one of `{what}_file` and `{what}_env`")]
@@ -81,10 +84,10 @@ pub enum NotifyError {
 }
 
 impl Notify {
-    /// Looks for what is wrong with the receivers, without reading any secret.
+    /// Validates the receivers without reading any secret.
     ///
     /// # Errors
-    /// The first fault found, in the order of the file.
+    /// The first error, in file order.
     pub fn check(&self) -> Result<(), NotifyError> {
         let slack = self.slack.iter().enumerate().map(|(index, receiver)| ("slack", index, receiver.name.as_str()));
         let webhook =
@@ -104,7 +107,7 @@ impl Notify {
 }
 
 impl SlackReceiver {
-    /// Where its URL is.
+    /// Returns the source of the URL.
     ///
     /// # Errors
     /// If neither or both sources are set.
@@ -114,7 +117,7 @@ impl SlackReceiver {
 }
 
 impl WebhookReceiver {
-    /// Where its URL is.
+    /// Returns the source of the URL.
     ///
     /// # Errors
     /// If neither or both sources are set.
@@ -122,7 +125,7 @@ impl WebhookReceiver {
         required(&self.name, "url", self.url_file.as_ref(), self.url_env.as_ref())
     }
 
-    /// Where its signing secret is, if it has one.
+    /// Returns the source of the signing secret, if there is one.
     ///
     /// # Errors
     /// If both sources are set.
@@ -160,11 +163,11 @@ mod tests {
                 "[[slack]]\nname = 'team'\nurl_file = '/s/url'\n[[webhook]]\nname = 'pager'\nurl_env = 'U'\nsecret_file = '/s/k'\n",
                 Ok(()),
             ),
-            ("no name", "[[webhook]]\nurl_env = 'U'\n", Err("[[notify.webhook]] number 1 has no `name`")),
+            ("no name", "[[webhook]]\nurl_env = 'U'\n", Err("[[notify.webhook]] entry 1 has no `name`")),
             (
                 "one name twice, across kinds",
                 "[[slack]]\nname = 'team'\nurl_env = 'U'\n[[webhook]]\nname = 'team'\nurl_env = 'V'\n",
-                Err("two receivers are named `team`: records tell by name who got a message"),
+                Err("two receivers are named `team`: names must be unique"),
             ),
             (
                 "no URL",

@@ -1,7 +1,7 @@
-//! From the text of a configuration file to settings, or to all that is wrong with it at once.
+//! Parses a configuration file and reports all of its errors at once.
 //!
-//! Serde stops at the first error. So whatever it complains about is noted, taken out of the parsed document, and the
-//! rest is read again, until nothing is left to complain about; then the values are judged.
+//! Serde stops at the first error. The parser records that error, removes the offending entry and deserializes again
+//! until it succeeds. It then validates the values.
 
 use std::ops::Range;
 
@@ -15,10 +15,10 @@ use super::custom::{Cel, MAX_SOURCE_BYTES};
 use super::rules::RULES;
 use crate::api::UnknownName;
 
-/// One thing that is wrong in a configuration file.
+/// One error in a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigError {
-    /// Bytes of the text that it is about.
+    /// The byte range of the error in the file.
     pub span: Range<usize>,
     /// What is wrong.
     pub message: String,
@@ -26,20 +26,20 @@ pub struct ConfigError {
     pub help: Option<String>,
 }
 
-/// All that is wrong in a configuration file.
+/// All errors in a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.render(false))]
 pub struct ConfigErrors {
-    /// Name of the file, as shown.
+    /// The file name to display.
     pub file_name: String,
-    /// Its text.
+    /// The content of the file.
     pub text: String,
-    /// The errors in the order of the text; never empty.
+    /// The errors in file order. Never empty.
     pub errors: Vec<ConfigError>,
 }
 
 impl ConfigErrors {
-    /// Label of metrics and Events.
+    /// The label used in metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         "config-invalid"
@@ -57,7 +57,7 @@ impl ConfigErrors {
             .collect()
     }
 
-    /// As a compiler shows errors: the line, a caret, the help.
+    /// Renders the errors like compiler diagnostics, with the source line, a caret and help.
     #[must_use]
     pub fn render(&self, color: bool) -> String {
         let groups: Vec<Group<'_>> = self
@@ -74,15 +74,15 @@ impl ConfigErrors {
             })
             .collect();
         let renderer = if color { Renderer::styled() } else { Renderer::plain() };
-        // One report for each, since groups of one report share the width of the line numbers only.
+        // Render each error as its own report, because groups in one report share only the width of the line numbers.
         groups.iter().map(|group| renderer.render(std::slice::from_ref(group))).collect::<Vec<_>>().join("\n\n")
     }
 }
 
-/// How a rule says that a key is not there.
+/// The prefix with which a rule reports a missing key.
 const IS_MISSING: &str = "is missing";
 
-/// Whether what a rule misses in an entry of a list is there, and was taken out for an error of its own.
+/// Whether a key that a rule reports missing from a list entry was removed because of an error of its own.
 fn was_removed(path: &[String], problem: &str, rest: &DeTable<'_>, original: &DeTable<'_>) -> bool {
     let [list, number, key] = path else { return false };
     let of =
@@ -98,7 +98,7 @@ fn was_removed(path: &[String], problem: &str, rest: &DeTable<'_>, original: &De
     written.iter().any(|one| is_mentioned(one) && !left.contains(one))
 }
 
-/// Line and column of a byte, both from 1; the column counts characters.
+/// Returns the 1-based line and column of a byte offset. The column counts characters.
 fn position(text: &str, byte: usize) -> (usize, usize) {
     let before = text.get(..byte).unwrap_or(text);
     let start = before.rfind('\n').map_or(0, |newline| newline + 1);
@@ -106,19 +106,19 @@ fn position(text: &str, byte: usize) -> (usize, usize) {
 }
 
 impl Settings {
-    /// Reads a configuration file.
+    /// Parses a configuration file.
     ///
     /// # Errors
-    /// With everything that is wrong: syntax alone if the syntax is wrong, else unknown keys, wrong types and values
-    /// that make no sense, in the order of the text.
+    /// The syntax errors, if there are any. Otherwise all unknown keys, wrong types and invalid values, in file order.
     pub fn parse(text: &str, file_name: &str) -> Result<Self, ConfigErrors> {
         Self::parse_with(text, file_name, &|_| Ok(()))
     }
 
-    /// The same, and `compile` says what is wrong with an expression: that takes a thread, which this package has not.
+    /// Like [`Settings::parse`], but also validates CEL expressions with `compile`. The caller supplies it because
+    /// compiling needs a thread, which this crate does not create.
     ///
     /// # Errors
-    /// As [`Settings::parse`].
+    /// See [`Settings::parse`].
     pub fn parse_with(text: &str, file_name: &str, compile: Compile<'_>) -> Result<Self, ConfigErrors> {
         let fail = |mut errors: Vec<ConfigError>| {
             errors.sort_by_key(|error| error.span.start);
@@ -140,7 +140,7 @@ impl Settings {
                     if !is_consequence(document.get_ref(), &error) {
                         errors.push(error);
                     }
-                    // What cannot be taken out ends the search: the errors so far are still all true.
+                    // Stop if the entry cannot be removed. The errors found so far are still valid.
                     if !can_continue {
                         return fail(errors);
                     }
@@ -153,7 +153,7 @@ impl Settings {
                 if problem.starts_with(IS_MISSING) && was_removed(&path, &problem, rest.get_ref(), document.get_ref()) {
                     continue;
                 }
-                // Numbers of list entries count what is left; what was taken out of a table is found in the whole.
+                // List indexes refer to the remaining entries. Removed keys are found in the original document.
                 let span = span_of(rest.get_ref(), &path).or_else(|| span_of(document.get_ref(), &path));
                 let message = format!("`{}` {problem}", dotted(&as_written(&path, rest.get_ref(), document.get_ref())));
                 let span = span.unwrap_or(0..0);
@@ -166,19 +166,19 @@ impl Settings {
 }
 
 impl Settings {
-    /// The settings as a configuration file.
+    /// Serializes the settings as a configuration file.
     ///
     /// # Errors
-    /// If a value cannot be written as TOML; those that were read from TOML always can.
+    /// If a value cannot be represented in TOML. This never happens for settings parsed from TOML.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         toml::to_string(self)
     }
 }
 
-/// Says what is wrong with an expression.
+/// Validates a CEL expression.
 type Compile<'a> = &'a dyn Fn(&Cel) -> Result<(), String>;
 
-/// The expressions that do not compile, but for those that a rule has refused already.
+/// Returns an error for each expression that does not compile, except those that a rule already rejects.
 fn expression_errors(settings: &Settings, table: &DeTable<'_>, compile: Compile<'_>) -> Vec<ConfigError> {
     let found = settings.custom.iter().enumerate().filter_map(|(index, gate)| {
         let cel = gate
@@ -187,13 +187,14 @@ fn expression_errors(settings: &Settings, table: &DeTable<'_>, compile: Compile<
             .filter(|cel| !cel.expression.trim().is_empty() && cel.expression.len() <= MAX_SOURCE_BYTES)?;
         let message = format!("the expression of {} {}", gate.gate(), compile(cel).err()?);
         let span = span_of(table, &["custom", &index.to_string(), "cel", "expression"].map(str::to_owned));
-        let help = "it is CEL over `object`, or over `objects` with `over = \"list\"`; the node is '$node', in quotes";
+        let help = "write CEL over `object`, or over `objects` with `over = \"list\"`; use '$node', in quotes, for the \
+             node name";
         Some(ConfigError { span: span.unwrap_or(0..0), message, help: Some(help.to_owned()) })
     });
     found.collect()
 }
 
-/// The document without what was complained about.
+/// Returns the document without the entries that caused errors.
 fn without_spans<'i>(document: &Spanned<DeTable<'i>>, removed_spans: &[Range<usize>]) -> Spanned<DeTable<'i>> {
     let mut rest = document.clone();
     for span in removed_spans {
@@ -202,7 +203,7 @@ fn without_spans<'i>(document: &Spanned<DeTable<'i>>, removed_spans: &[Range<usi
     rest
 }
 
-/// Whether a field is only missing because we took it out for another error.
+/// Whether a field is missing only because it was removed for another error.
 fn is_consequence(table: &DeTable<'_>, error: &ConfigError) -> bool {
     let Some(field) = error.message.strip_prefix("missing field `").and_then(|rest| rest.strip_suffix('`')) else {
         return false;
@@ -212,7 +213,7 @@ fn is_consequence(table: &DeTable<'_>, error: &ConfigError) -> bool {
     })
 }
 
-/// The tables in a table, those in its lists too, and where they are written.
+/// Returns the tables nested in a table, including those in arrays, with their spans.
 fn tables_of<'t, 'i>(table: &'t DeTable<'i>) -> impl Iterator<Item = (Range<usize>, &'t DeTable<'i>)> {
     table.iter().flat_map(|(_, value)| entries(value)).filter_map(|value| match value.get_ref() {
         DeValue::Table(inner) => Some((value.span(), inner)),
@@ -228,8 +229,8 @@ fn entries<'t, 'i>(value: &'t Spanned<DeValue<'i>>) -> &'t [Spanned<DeValue<'i>>
     }
 }
 
-/// Removes the innermost entry whose key or value is at the span. Tables of headers do not enclose their entries, so
-/// the children are searched first.
+/// Removes the innermost entry whose key or value contains the span. Children are searched first, because the span of a
+/// table with a header does not enclose its entries.
 fn remove_at(table: &mut DeTable<'_>, span: &Range<usize>) -> bool {
     for (_, value) in table.iter_mut() {
         let removed = match value.get_mut() {
@@ -248,7 +249,7 @@ fn remove_at(table: &mut DeTable<'_>, span: &Range<usize>) -> bool {
     found.is_some_and(|key| table.remove(&key).is_some())
 }
 
-/// The same in a list: in one of its tables, or the entry itself.
+/// Like [`remove_at`] for an array: removes a key from one of its tables, or an entire element.
 fn remove_from(list: &mut DeArray<'_>, span: &Range<usize>) -> bool {
     for entry in list.iter_mut() {
         if let DeValue::Table(inner) = entry.get_mut()
@@ -267,7 +268,7 @@ fn encloses(outer: &Range<usize>, span: &Range<usize>) -> bool {
     outer.start <= span.start && span.end <= outer.end
 }
 
-/// A path with its number in the file, where entries before it were taken out of a list.
+/// Maps a list index in a path back to its position in the file, where earlier entries might have been removed.
 fn as_written(path: &[String], rest: &DeTable<'_>, original: &DeTable<'_>) -> Vec<String> {
     let list = |table: &DeTable<'_>, key: &str| -> Vec<Range<usize>> {
         let found = table.iter().find(|(name, _)| name.get_ref() == key);
@@ -283,7 +284,7 @@ fn as_written(path: &[String], rest: &DeTable<'_>, original: &DeTable<'_>) -> Ve
     path
 }
 
-/// A path as people write it: `windows[0].end`.
+/// Formats a path as `windows[0].end`.
 fn dotted(path: &[String]) -> String {
     let mut text = String::new();
     for part in path {
@@ -296,7 +297,7 @@ fn dotted(path: &[String]) -> String {
     text
 }
 
-/// Where a value is written.
+/// Returns the span of the value at a path.
 fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     let (first, deeper) = path.split_first()?;
     let (key, value) = table.iter().find(|(key, _)| key.get_ref() == first.as_str())?;
@@ -315,7 +316,7 @@ fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     }
 }
 
-/// An error of the parser or of serde, with a nearest key where the key is unknown.
+/// Converts a TOML or serde error, and suggests the closest key for an unknown one.
 fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
     let span = error.span().unwrap_or(0..0);
     let span = span.start.min(text.len())..span.end.min(text.len());
@@ -326,25 +327,21 @@ fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
         let known: Vec<String> = expected.split('`').skip(1).step_by(2).map(str::to_owned).collect();
         let unknown = UnknownName::new("key", unknown, known);
         let help = unknown.nearest.as_ref().map_or_else(
-            || format!("known here: {}", unknown.known.join(", ")),
+            || format!("known keys: {}", unknown.known.join(", ")),
             |nearest| format!("did you mean `{nearest}`?"),
         );
         return ConfigError { span, message: format!("unknown key `{}`", unknown.name), help: Some(help) };
     }
-    // Our own names carry the nearest one and the list in their text; it reads better as help.
+    // An `UnknownName` message includes a suggestion and the known names. Show those as help.
     if message.starts_with("unknown ")
         && let Some((what, help)) = message.split_once(", did you mean ").or_else(|| message.split_once("; known: "))
     {
         let prefix = if message.contains(", did you mean ") { "did you mean " } else { "known: " };
-        return ConfigError {
-            span,
-            message: what.to_owned(),
-            help: Some(format!("{prefix}{}", help.replace("?; ", "? "))),
-        };
+        return ConfigError { span, message: what.to_owned(), help: Some(format!("{prefix}{help}")) };
     }
     let help = message.strip_prefix("missing field `").and_then(|rest| rest.strip_suffix('`'));
     let help =
-        help.map(|field| format!("write `{field} = ...` there; config/maint.toml of the project explains every key"));
+        help.map(|field| format!("add `{field} = ...`; see config/maint.toml in the maint repository for all keys"));
     ConfigError { span, message: message.replace(" as i128", ""), help }
 }
 

@@ -1,4 +1,4 @@
-//! What values must hold beyond their type, each with the reason why.
+//! Validation rules for configuration values, each with a help text.
 
 mod canary;
 mod custom;
@@ -11,46 +11,47 @@ mod workloads;
 use super::Settings;
 use crate::api::{GateId, Moment, Policy};
 
-/// A broken rule: the path of the value and what is wrong with it.
+/// Rule violations: the path of each invalid value and its problem.
 type Violations = Vec<(Vec<String>, String)>;
 
-/// One rule over the settings.
+/// A validation rule.
 pub(super) struct Rule {
-    /// Why it must hold: shown as help.
+    /// The help text shown with a violation.
     pub help: &'static str,
-    /// Where it does not.
+    /// Returns the violations.
     pub check: fn(&Settings) -> Violations,
 }
 
-/// Two renewals of a kubelet's Lease, in seconds.
+/// Two renewal intervals of a kubelet's Lease, in seconds.
 const MIN_LEASE_AGE: i64 = 20;
-/// How often k3s writes the EtcdIsVoter heartbeat at least, in seconds.
+/// The longest interval between EtcdIsVoter heartbeats from k3s, in seconds.
 const MIN_HEARTBEAT_AGE: i64 = 300;
 
-/// What one node may be expected to take, in seconds: a minute to a day.
+/// Bounds of `expected_duration_seconds`: one minute to one day.
 const MIN_EXPECTED_DURATION: i64 = 60;
 const MAX_EXPECTED_DURATION: i64 = 86_400;
 
-/// Evictions at a time: each holds a connection, and 32 are no faster than 16 (measured).
+/// Each concurrent eviction holds a connection, and 32 measured no faster than 16.
 const MAX_PARALLEL_EVICTIONS: i64 = 32;
 
-/// The longest wait of a run, in seconds: a week.
+/// One week, in seconds.
 const MAX_TIMEOUT: i64 = 604_800;
 
 /// All rules.
 pub(super) const RULES: &[Rule] = &[
     Rule {
-        help: "with 0 no run could ever start; `maint halt` stops everything",
+        help: "with 0, no run could start; use `maint halt` to stop all runs",
         check: |s| at_least(&["limits", "max_unavailable"], s.limits.max_unavailable.into(), 1),
     },
     Rule {
-        help: "a kubelet renews its Lease every 10 s: below two renewals healthy nodes would look dead",
+        help: "a kubelet renews its Lease every 10s, so healthy nodes would appear stale with a limit below two \
+             renewals",
         check: |s| {
             at_least(&["limits", "node_lease_max_age_seconds"], s.limits.node_lease_max_age_seconds, MIN_LEASE_AGE)
         },
     },
     Rule {
-        help: "DNS needs a ready replica at every moment; switch the gate off instead if DNS does not matter",
+        help: "DNS needs a ready replica at all times; to skip this check, turn the gate off",
         check: |s| {
             let mut violations = at_least(&["coredns", "min_replicas"], s.coredns.min_replicas.into(), 1);
             violations.extend(at_least(&["coredns", "min_nodes"], s.coredns.min_nodes.into(), 1));
@@ -58,15 +59,15 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        help: "replicas on that many nodes need at least as many replicas (`coredns.min_replicas`)",
+        help: "`coredns.min_nodes` cannot exceed `coredns.min_replicas`",
         check: |s| {
             let (nodes, replicas) = (s.coredns.min_nodes, s.coredns.min_replicas);
-            let problem = || (path(&["coredns", "min_nodes"]), format!("is {nodes}, wanted at most {replicas}"));
+            let problem = || (path(&["coredns", "min_nodes"]), format!("is {nodes}, expected at most {replicas}"));
             if nodes > replicas { vec![problem()] } else { Vec::new() }
         },
     },
     Rule {
-        help: "these are seconds; `post_check = false` and `sweep_seconds = 0` switch off",
+        help: "the values are in seconds; to disable monitoring, set `post_check = false` and `sweep_seconds = 0`",
         check: |s| {
             let times = [
                 ("post_check_timeout_seconds", s.monitor.post_check_timeout_seconds, 1),
@@ -76,13 +77,13 @@ pub(super) const RULES: &[Rule] = &[
             let invalid = times.into_iter().filter(|(_, value, min)| !(*min..=MAX_TIMEOUT).contains(value));
             invalid
                 .map(|(key, value, min)| {
-                    (path(&["monitor", key]), format!("is {value}, wanted {min} to {MAX_TIMEOUT}"))
+                    (path(&["monitor", key]), format!("is {value}, expected {min} to {MAX_TIMEOUT}"))
                 })
                 .collect()
         },
     },
     Rule {
-        help: "every attach and detach takes a moment; a limit of 0 would call each of them stuck",
+        help: "with 0, every attach and detach in progress would count as stuck",
         check: |s| {
             let mut violations =
                 at_least(&["longhorn", "transition_stuck_seconds"], s.longhorn.transition_stuck_seconds, 1);
@@ -91,29 +92,29 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        help: "k3s writes the heartbeat every 300 s at least: below that healthy members would look dead",
+        help: "k3s can take 300s between heartbeats, so healthy members would appear stale with a lower limit",
         check: |s| {
             let seconds = s.control_plane.etcd_heartbeat_max_age_seconds;
             at_least(&["control_plane", "etcd_heartbeat_max_age_seconds"], seconds, MIN_HEARTBEAT_AGE)
         },
     },
     Rule {
-        help: "etcd runs either on nodes of this cluster or outside of it: remove one of the two settings",
+        help: "etcd runs either inside or outside the cluster; remove one of the two settings",
         check: |s| {
             let both = s.control_plane.external_datastore && !s.control_plane.etcd_members.is_empty();
             let problem =
-                (path(&["control_plane", "external_datastore"]), "is true, but `etcd_members` names nodes".to_owned());
+                (path(&["control_plane", "external_datastore"]), "is true, but `etcd_members` is not empty".to_owned());
             both.then_some(problem).into_iter().collect()
         },
     },
     Rule {
-        help: "an API server is asked at its own address: `name = \"10.0.0.1:6443\"`",
+        help: "maint queries each API server at its own address, such as `name = \"10.0.0.1:6443\"`",
         check: |s| {
             let mut violations =
                 at_least(&["control_plane", "api_server_port"], s.control_plane.api_server_port.into(), 1);
             for (name, address) in &s.control_plane.api_servers {
                 if !is_address(address) {
-                    let problem = format!("is `{address}`, wanted host:port without a scheme");
+                    let problem = format!("is `{address}`, expected host:port without a scheme");
                     violations.push((path(&["control_plane", "api_servers", name]), problem));
                 }
             }
@@ -121,7 +122,7 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        help: "a namespace is up to 63 of a-z, 0-9 and `-`, and begins and ends with a letter or digit",
+        help: "a namespace has up to 63 characters from a-z, 0-9 and `-`, and starts and ends with a letter or digit",
         check: |s| {
             [
                 (path(&["namespace"]), &s.namespace),
@@ -133,12 +134,12 @@ pub(super) const RULES: &[Rule] = &[
             ]
             .into_iter()
             .filter(|(_, name)| !is_dns_label(name))
-            .map(|(path, name)| (path, format!("is `{name}`, which is no namespace")))
+            .map(|(path, name)| (path, format!("is `{name}`, which is not a valid namespace")))
             .collect()
         },
     },
     Rule {
-        help: "it is asked at start, handover, verify or settle; to switch a gate off say so under [gates]",
+        help: "use start, handover, verify or settle; to disable a gate, turn it off under [gates]",
         check: |s| {
             let mut violations = moments("gitops", &s.gitops.moments);
             violations.extend(moments("alerts", &s.alerts.moments));
@@ -146,7 +147,7 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        help: "a URL such as http://alertmanager.monitoring:9093, and no secret in it",
+        help: "use a URL without credentials, such as http://alertmanager.monitoring:9093",
         check: |s| {
             let urls = [("alertmanager", &s.alerts.alertmanager), ("prometheus", &s.alerts.prometheus)];
             let problem = |(key, url): (&str, &String)| Some((path(&["alerts", key]), kured::url_problem(url)?));
@@ -154,38 +155,40 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        help: "say whom to ask: `alertmanager` or `prometheus` under [alerts]",
+        help: "set `alertmanager` or `prometheus` under [alerts]",
         check: |s| {
             let policy = s.gates.get(&GateId::Alerts).filter(|policy| **policy != Policy::Off);
             let unconfigured = policy.filter(|_| s.alerts.endpoint().is_none());
-            let problem = |policy: &Policy| (path(&["gates", "alerts"]), format!("is {policy}, and nobody is asked"));
+            let problem = |policy: &Policy| {
+                (path(&["gates", "alerts"]), format!("is {policy}, but no alert source is configured"))
+            };
             unconfigured.map(problem).into_iter().collect()
         },
     },
     Rule {
-        help: "a scope's name is kebab-case, as in `--scope disk-swap`",
+        help: "use a kebab-case scope name, as in `--scope disk-swap`",
         check: |s| {
             s.scopes
                 .keys()
                 .filter(|name| !is_dns_label(name))
-                .map(|name| (path(&["scopes", name]), "is no kebab-case name".to_owned()))
+                .map(|name| (path(&["scopes", name]), "is not a kebab-case name".to_owned()))
                 .collect()
         },
     },
     Rule {
-        help: "halt, hold, the limit of unavailable nodes and, for unattended runs, the window cannot be switched off; a \
-              window of every day with `duration = \"24h\"` is always open",
+        help: "halts, holds, the limit of unavailable nodes and the window for unattended runs cannot be \
+             disabled; for a window that is always open, list every day with `duration = \"24h\"`",
         check: |s| {
             [GateId::Control, GateId::Window, GateId::Exclusive]
                 .into_iter()
                 .filter_map(|gate| Some((gate, *s.gates.get(&gate)?)))
                 .filter(|(_, policy)| *policy != Policy::Require)
-                .map(|(gate, policy)| (path(&["gates", gate.as_str()]), format!("is {policy}, wanted require")))
+                .map(|(gate, policy)| (path(&["gates", gate.as_str()]), format!("is {policy}, expected require")))
                 .collect()
         },
     },
     Rule {
-        help: "a wait of 0 would end before it began, and one of more than a week is none that anybody waits for",
+        help: "a timeout must be between one second and one week",
         check: |s| {
             let run = &s.run;
             [
@@ -198,12 +201,12 @@ pub(super) const RULES: &[Rule] = &[
             ]
             .into_iter()
             .filter(|(_, value)| !(1..=MAX_TIMEOUT).contains(value))
-            .map(|(key, value)| (path(&["run", key]), format!("is {value}, wanted 1 to {MAX_TIMEOUT}")))
+            .map(|(key, value)| (path(&["run", key]), format!("is {value}, expected 1 to {MAX_TIMEOUT}")))
             .collect()
         },
     },
     Rule {
-        help: "without a green sweep nothing is proven",
+        help: "verification needs at least one passing sweep, and intervals cannot be negative",
         check: |s| {
             let mut violations = at_least(&["run", "sweeps"], s.run.sweeps, 1);
             violations.extend(at_least(&["run", "sweep_interval_seconds"], s.run.sweep_interval_seconds, 0));
@@ -212,100 +215,111 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        help: "with 0 evictions at a time no node could ever be drained; more than 32 gain nothing and hold as many \
-              connections",
+        help: "with 0, no node could be drained; more than 32 use extra connections and are no faster",
         check: |s| {
             let parallel = i64::try_from(s.run.parallel_evictions).unwrap_or(i64::MAX);
             let problem = || {
-                (path(&["run", "parallel_evictions"]), format!("is {parallel}, wanted 1 to {MAX_PARALLEL_EVICTIONS}"))
+                (path(&["run", "parallel_evictions"]), format!("is {parallel}, expected 1 to {MAX_PARALLEL_EVICTIONS}"))
             };
             if (1..=MAX_PARALLEL_EVICTIONS).contains(&parallel) { Vec::new() } else { vec![problem()] }
         },
     },
     Rule {
-        help: "an API server keeps an unused connection for 90 s; an old answer proves little",
+        help: "the period must exceed the 90s for which an API server keeps an idle connection, and be short \
+             enough for results to stay current",
         check: matrix::period,
     },
     Rule {
-        help: "each sweep of that probe waits for its period, and a new leader once more",
+        help: "each `pod-log` sweep waits for one period, and a new leader waits for one more",
         check: matrix::deadlines,
     },
-    Rule { help: "a rule's name is kebab-case and its own: `maint plan` and reports name it", check: drain::names },
+    Rule { help: "each rule needs a unique kebab-case name, which `maint plan` and reports show", check: drain::names },
     Rule {
-        help: "a rule says which pods it is for: `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
+        help: "select pods with `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
         check: drain::selections,
     },
-    Rule { help: "runbooks/operations/custom-gates.md of the project explains every key", check: custom::gates },
-    Rule { help: "the canary runs maint's own image, and must be able both to pass and to fail", check: canary::keys },
-    Rule { help: "a database is at least one pod in one namespace, known by its labels", check: workloads::databases },
-    Rule { help: "without labels every pod would be taken for one", check: workloads::identity_providers },
-    Rule { help: "a pod needs a second to end, and no drain waits for longer than a day", check: drain::grace_periods },
-    Rule { help: "what is not evicted has no order and no time to end", check: drain::without_effect },
+    Rule { help: "see runbooks/operations/custom-gates.md in the maint repository for all keys", check: custom::gates },
     Rule {
-        help: "kured drains what it reboots, with force; take the rule out, or let maint act by `[action.pod]`",
+        help: "the canary needs maint's own image, and limits that allow it to both pass and fail",
+        check: canary::keys,
+    },
+    Rule {
+        help: "a database needs a namespace, a label selector and at least one instance",
+        check: workloads::databases,
+    },
+    Rule {
+        help: "an empty selector would treat every pod as an identity provider",
+        check: workloads::identity_providers,
+    },
+    Rule { help: "a grace period must be between one second and one day", check: drain::grace_periods },
+    Rule { help: "these keys apply only to pods that are evicted", check: drain::without_effect },
+    Rule {
+        help: "kured force-drains every node that it reboots; remove the rule, or reboot with `[action.pod]`",
         check: drain::skip_with_kured,
     },
     Rule {
-        help: "a `go` must outlive the look that gave it, which takes up to 10 s",
+        help: "a `go` must outlast the gate check that issues it, which takes up to 10s",
         check: |s| at_least(&["run", "go_seconds"], s.run.go_seconds, 10),
     },
     Rule {
-        help: "an unattended run starts only where a window has that much room left; `maint halt` stops everything",
+        help: "an unattended run starts only if its window has this much time left; use `maint halt` to stop all runs",
         check: |s| {
             let seconds = s.expected_duration_seconds;
             if (MIN_EXPECTED_DURATION..=MAX_EXPECTED_DURATION).contains(&seconds) {
                 return Vec::new();
             }
-            let problem = format!("is {seconds}, wanted {MIN_EXPECTED_DURATION} to {MAX_EXPECTED_DURATION}");
+            let problem = format!("is {seconds}, expected {MIN_EXPECTED_DURATION} to {MAX_EXPECTED_DURATION}");
             vec![(path(&["expected_duration_seconds"]), problem)]
         },
     },
     Rule {
-        help: "with 0 no unattended run could ever start; that is `mode = \"observe\"`",
+        help: "with 0, no unattended run could start; use `mode = \"observe\"` instead",
         check: |s| at_least(&["max_nodes_per_window"], s.max_nodes_per_window.into(), 1),
     },
     Rule {
-        help: "a window's name is kebab-case and its own: openings and reports are called after it",
+        help: "each window needs a unique kebab-case name, which identifies its occurrences and reports",
         check: windows::names,
     },
-    Rule { help: "a window opens on at least one day, such as `days = [\"fri\", \"sat\"]`", check: windows::days },
+    Rule { help: "list at least one day, such as `days = [\"fri\", \"sat\"]`", check: windows::days },
     Rule {
-        help: "a window closes after a time that passes (`duration = \"6h\"`) or by the clock (`end = \"04:00\"`)",
+        help: "a window closes after a duration (`duration = \"6h\"`) or at a time of day (`end = \"04:00\"`)",
         check: windows::ends,
     },
     Rule {
-        help: "a window is open for a minute at least and a week at most; after that the same day comes again",
+        help: "a window must last between one minute and one week, after which it repeats",
         check: windows::durations,
     },
     Rule {
-        help: "no run would ever start in it: give the window more room, or lower `expected_duration_seconds`",
+        help: "no run could start in this window; extend it, or lower `expected_duration_seconds`",
         check: windows::total_duration,
     },
     Rule {
-        help: "the pod needs an image, and only you can say whom you trust with your nodes",
+        help: "set an image that you trust; there is no default because the pod is privileged",
         check: |s| {
             let missing = s.action.pod.enabled && s.action.pod.image.is_empty();
-            let problem = || (path(&["action", "pod", "image"]), "is empty while action `pod` is enabled".to_owned());
+            let problem = || (path(&["action", "pod", "image"]), "is empty, but action `pod` is enabled".to_owned());
             if missing { vec![problem()] } else { Vec::new() }
         },
     },
     Rule {
-        help: "only the host of kured's --prometheus-url is compared, whatever its scheme, port and path: `maint.example.org`",
+        help: "give only the host of kured's --prometheus-url, without scheme, port or path, such as \
+             `maint.example.org`",
         check: kured::hosts,
     },
     Rule {
-        help: "a Prometheus is `http://host:port` or https, perhaps with a path; secrets do not belong into this file",
+        help: "use `http://host:port` or https, optionally with a path; do not put credentials in this file",
         check: kured::prometheus,
     },
     Rule {
-        help: "each receiver has a name of its own, and its URL in one file or environment variable",
+        help: "each receiver needs a unique name and exactly one file or environment variable with its URL",
         check: |s| match s.notify.check() {
             Ok(()) => Vec::new(),
             Err(error) => vec![(path(&["notify"]), error.to_string())],
         },
     },
     Rule {
-        help: "the leader must stop before another replica may start, and try several times before that",
+        help: "the leader needs time for several renewal attempts, and must step down before another replica can \
+             take over",
         check: |s| {
             let election = &s.election;
             let mut violations = at_least(&["election", "retry_seconds"], election.retry_seconds.into(), 1);
@@ -322,21 +336,21 @@ fn path(parts: &[&str]) -> Vec<String> {
     parts.iter().map(|part| (*part).to_owned()).collect()
 }
 
-/// Moments at which a gate whose moments are configured is never asked, or none at all.
+/// Rejects an empty list of moments, and moments at which the gate cannot be evaluated.
 fn moments(section: &str, moments: &[Moment]) -> Violations {
     if moments.is_empty() {
-        return vec![(path(&[section, "moments"]), "is empty, so it would never be asked".to_owned())];
+        return vec![(path(&[section, "moments"]), "is empty, so the gate would never be evaluated".to_owned())];
     }
     let invalid = moments.iter().enumerate().filter(|(_, moment)| **moment == Moment::Cordoned);
     invalid
         .map(|(index, moment)| {
-            (path(&[section, "moments", &index.to_string()]), format!("is {moment}, at which it is not asked"))
+            (path(&[section, "moments", &index.to_string()]), format!("is {moment}, which this gate does not support"))
         })
         .collect()
 }
 
 fn at_least(parts: &[&str], value: i64, min: i64) -> Violations {
-    if value < min { vec![(path(parts), format!("is {value}, wanted at least {min}"))] } else { Vec::new() }
+    if value < min { vec![(path(parts), format!("is {value}, expected at least {min}"))] } else { Vec::new() }
 }
 
 fn is_dns_label(name: &str) -> bool {
@@ -369,81 +383,87 @@ mod tests {
     fn rules_are_checked_at_their_boundaries() {
         let rows: &[(&str, Option<&str>)] = &[
             ("limits.max_unavailable = 1", None),
-            ("limits.max_unavailable = 0", Some("`limits.max_unavailable` is 0, wanted at least 1")),
+            ("limits.max_unavailable = 0", Some("`limits.max_unavailable` is 0, expected at least 1")),
             ("limits.node_lease_max_age_seconds = 20", None),
             (
                 "limits.node_lease_max_age_seconds = 19",
-                Some("`limits.node_lease_max_age_seconds` is 19, wanted at least 20"),
+                Some("`limits.node_lease_max_age_seconds` is 19, expected at least 20"),
             ),
             ("coredns = { min_replicas = 1, min_nodes = 1 }", None),
-            ("coredns = { min_replicas = 2, min_nodes = 0 }", Some("`coredns.min_nodes` is 0, wanted at least 1")),
-            ("coredns = { min_replicas = 2, min_nodes = 3 }", Some("`coredns.min_nodes` is 3, wanted at most 2")),
-            ("coredns.min_replicas = 1", Some("`coredns.min_nodes` is 2, wanted at most 1")),
+            ("coredns = { min_replicas = 2, min_nodes = 0 }", Some("`coredns.min_nodes` is 0, expected at least 1")),
+            ("coredns = { min_replicas = 2, min_nodes = 3 }", Some("`coredns.min_nodes` is 3, expected at most 2")),
+            ("coredns.min_replicas = 1", Some("`coredns.min_nodes` is 2, expected at most 1")),
             (
                 "longhorn.transition_stuck_seconds = 0",
-                Some("`longhorn.transition_stuck_seconds` is 0, wanted at least 1"),
+                Some("`longhorn.transition_stuck_seconds` is 0, expected at least 1"),
             ),
-            ("attachments.stuck_seconds = 0", Some("`attachments.stuck_seconds` is 0, wanted at least 1")),
+            ("attachments.stuck_seconds = 0", Some("`attachments.stuck_seconds` is 0, expected at least 1")),
             ("control_plane.etcd_heartbeat_max_age_seconds = 300", None),
             (
                 "control_plane.etcd_heartbeat_max_age_seconds = 299",
-                Some("`control_plane.etcd_heartbeat_max_age_seconds` is 299, wanted at least 300"),
+                Some("`control_plane.etcd_heartbeat_max_age_seconds` is 299, expected at least 300"),
             ),
             (
                 "control_plane = { external_datastore = true, etcd_members = ['a'] }",
-                Some("`control_plane.external_datastore` is true, but `etcd_members` names nodes"),
+                Some("`control_plane.external_datastore` is true, but `etcd_members` is not empty"),
             ),
-            ("control_plane.api_server_port = 0", Some("`control_plane.api_server_port` is 0, wanted at least 1")),
+            ("control_plane.api_server_port = 0", Some("`control_plane.api_server_port` is 0, expected at least 1")),
             ("control_plane.api_servers = { a = \"10.0.0.1:6443\", b = \"[fd00::1]:6443\" }", None),
             (
                 "control_plane.api_servers.a = \"https://a:6443\"",
-                Some("`control_plane.api_servers.a` is `https://a:6443`, wanted host:port without a scheme"),
+                Some("`control_plane.api_servers.a` is `https://a:6443`, expected host:port without a scheme"),
             ),
             (
                 "control_plane.api_servers.a = \"fd00::1\"",
-                Some("`control_plane.api_servers.a` is `fd00::1`, wanted host:port without a scheme"),
+                Some("`control_plane.api_servers.a` is `fd00::1`, expected host:port without a scheme"),
             ),
             (
                 "control_plane.api_servers.a = \"10.0.0.1\"",
-                Some("`control_plane.api_servers.a` is `10.0.0.1`, wanted host:port without a scheme"),
+                Some("`control_plane.api_servers.a` is `10.0.0.1`, expected host:port without a scheme"),
             ),
             ("gitops.moments = [\"start\", \"settle\"]", None),
-            ("alerts.moments = [\"cordoned\"]", Some("`alerts.moments[0]` is cordoned, at which it is not asked")),
+            (
+                "alerts.moments = [\"cordoned\"]",
+                Some("`alerts.moments[0]` is cordoned, which this gate does not support"),
+            ),
             ("databases = [{ namespace = 'a', pods = 'b', instances = 1 }]", None),
             (
                 "databases = [{ namespace = '', pods = 'b', instances = 1 }]",
-                Some("`databases[0].namespace` is no namespace"),
+                Some("`databases[0].namespace` is not a valid namespace"),
             ),
             ("databases = [{ namespace = 'a', pods = '', instances = 1 }]", Some("`databases[0].pods` is empty")),
             ("databases = [{ namespace = 'a', pods = 'b', instances = 0 }]", Some("`databases[0].instances` is 0")),
             ("workloads.identity_providers = ['']", Some("`workloads.identity_providers[0]` is empty")),
             ("gates.alerts = \"off\"", None),
-            ("gates.alerts = \"warn\"", Some("`gates.alerts` is warn, and nobody is asked")),
+            ("gates.alerts = \"warn\"", Some("`gates.alerts` is warn, but no alert source is configured")),
             ("alerts.prometheus = \"http://p:9090\"\ngates.alerts = \"require\"", None),
             (
                 "alerts.alertmanager = \"a:9093\"",
-                Some("`alerts.alertmanager` is `a:9093`, wanted http:// or https:// before the host"),
+                Some("`alerts.alertmanager` is `a:9093`, expected http:// or https:// before the host"),
             ),
-            ("gitops.moments = []", Some("`gitops.moments` is empty, so it would never be asked")),
+            ("gitops.moments = []", Some("`gitops.moments` is empty, so the gate would never be evaluated")),
             (
                 "gitops.moments = [\"start\", \"cordoned\"]",
-                Some("`gitops.moments[1]` is cordoned, at which it is not asked"),
+                Some("`gitops.moments[1]` is cordoned, which this gate does not support"),
             ),
-            ("namespace = \"\"", Some("`namespace` is ``, which is no namespace")),
-            ("longhorn.namespace = \"Longhorn\"", Some("`longhorn.namespace` is `Longhorn`, which is no namespace")),
+            ("namespace = \"\"", Some("`namespace` is ``, which is not a valid namespace")),
+            (
+                "longhorn.namespace = \"Longhorn\"",
+                Some("`longhorn.namespace` is `Longhorn`, which is not a valid namespace"),
+            ),
             ("run.parallel_evictions = 32", None),
-            ("run.parallel_evictions = 0", Some("`run.parallel_evictions` is 0, wanted 1 to 32")),
-            ("run.parallel_evictions = 33", Some("`run.parallel_evictions` is 33, wanted 1 to 32")),
+            ("run.parallel_evictions = 0", Some("`run.parallel_evictions` is 0, expected 1 to 32")),
+            ("run.parallel_evictions = 33", Some("`run.parallel_evictions` is 33, expected 1 to 32")),
             ("gates.exclusive = \"require\"", None),
-            ("gates.exclusive = \"warn\"", Some("`gates.exclusive` is warn, wanted require")),
-            ("gates.window = \"off\"", Some("`gates.window` is off, wanted require")),
-            ("expected_duration_seconds = 59", Some("`expected_duration_seconds` is 59, wanted 60 to 86400")),
+            ("gates.exclusive = \"warn\"", Some("`gates.exclusive` is warn, expected require")),
+            ("gates.window = \"off\"", Some("`gates.window` is off, expected require")),
+            ("expected_duration_seconds = 59", Some("`expected_duration_seconds` is 59, expected 60 to 86400")),
             ("expected_duration_seconds = 60", None),
             ("expected_duration_seconds = 86400", None),
-            ("expected_duration_seconds = 86401", Some("`expected_duration_seconds` is 86401, wanted 60 to 86400")),
-            ("max_nodes_per_window = 0", Some("`max_nodes_per_window` is 0, wanted at least 1")),
+            ("expected_duration_seconds = 86401", Some("`expected_duration_seconds` is 86401, expected 60 to 86400")),
+            ("max_nodes_per_window = 0", Some("`max_nodes_per_window` is 0, expected at least 1")),
             ("scopes.disk-swap = { strategy = \"drain\", reboots = false }", None),
-            ("scopes.Disk = { strategy = \"drain\", reboots = false }", Some("`scopes.Disk` is no kebab-case name")),
+            ("scopes.Disk = { strategy = \"drain\", reboots = false }", Some("`scopes.Disk` is not a kebab-case name")),
         ];
         for (text, expected) in rows {
             let got = Settings::parse(text, "f").map_err(|errors| errors.errors[0].message.clone());

@@ -1,36 +1,37 @@
-//! Deadlines and paces of one run.
+//! `[run]`: the timeouts and intervals of a run.
 
 use serde::{Deserialize, Serialize};
 
-/// Deadlines and paces of one run. All times in seconds; none of them ever means "go on".
+/// The timeouts and intervals of a run, in seconds. A timeout never lets a run proceed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RunSettings {
-    /// A manual record that cannot start in this time ends Cancelled.
+    /// A manual run that cannot start within this time ends as Cancelled.
     pub start_timeout_seconds: i64,
-    /// From the first eviction to the last pod gone; then everything is put back.
+    /// Time allowed from the first eviction until the last pod is gone. After that, the run is rolled back.
     pub drain_timeout_seconds: i64,
-    /// How long gates may hold a cordoned node up before it is put back.
+    /// How long gates can block a cordoned node before the run is rolled back.
     pub handover_timeout_seconds: i64,
-    /// From commit to Ready with a new boot ID; then the run is held.
+    /// Time allowed from the commit until the node is Ready with a new boot ID. After that, the run is held.
     pub return_timeout_seconds: i64,
-    /// From the return to all green; then the run is held.
+    /// Time allowed from the node's return until all gates pass. After that, the run is held.
     pub verify_timeout_seconds: i64,
-    /// Without progress after the uncordon; then the run is held.
+    /// Time allowed without progress after the uncordon. After that, the run is held.
     pub settle_timeout_seconds: i64,
-    /// Green sweeps in a row before the cordon is taken off (tunnels of k3s come and go after a boot).
+    /// Consecutive sweeps that must pass before the uncordon. k3s tunnels can flap after a boot.
     pub sweeps: i64,
-    /// Least time between two sweeps that count.
+    /// Minimum interval between sweeps that are counted.
     pub sweep_interval_seconds: i64,
-    /// How long the cluster must have been whole before the run is over.
+    /// How long the cluster must stay healthy before the run ends.
     pub settle_for_seconds: i64,
-    /// Evictions on their way to the API at a time, 1 to 32. A pod that ends or waits holds no place.
+    /// Maximum number of concurrent eviction requests, 1 to 32. Terminating and waiting pods do not count.
     pub parallel_evictions: usize,
-    /// Validity of a `go` that a program may claim.
+    /// How long a client has to claim a `go`.
     pub go_seconds: i64,
-    /// What a held run does when its node turns out whole: `finish` or `wait`.
+    /// What a held run does when its node recovers: `finish` or `wait`.
     pub when_healed: WhenHealed,
-    /// Let a run drain the node of the only replica: its pod is evicted last, and the run goes on where it runs again.
+    /// Allows draining the node that hosts the only maint replica. That pod is evicted last, and its replacement
+    /// continues the run.
     pub allow_self: bool,
 }
 
@@ -54,12 +55,12 @@ impl Default for RunSettings {
     }
 }
 
-/// What a held run does when its node turns out whole.
+/// What a held run does when its node recovers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WhenHealed {
-    /// It verifies and goes on by itself.
+    /// Verify the node and continue automatically.
     Finish,
-    /// It waits for `maint resume`.
+    /// Wait for `maint resume`.
     Wait,
 }

@@ -1,15 +1,15 @@
-//! Scopes: why a node is maintained, and what follows from it.
+//! Scopes: the kinds of maintenance, each with a strategy and whether the node reboots.
 
 use serde::{Deserialize, Serialize};
 
 use super::Settings;
 use crate::api::{Strategy, UnknownName};
 
-/// A row of the scope table as a configuration file may write it.
+/// A scope as written in the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScopeSettings {
-    /// What follows for pods.
+    /// How the node's pods are treated.
     pub strategy: Strategy,
     /// Whether the boot ID must change.
     pub reboots: bool,
@@ -18,38 +18,38 @@ pub struct ScopeSettings {
 /// A resolved scope.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scope {
-    /// Its name, kebab-case.
+    /// The scope's kebab-case name.
     pub name: String,
-    /// What follows for pods.
+    /// How the node's pods are treated.
     pub strategy: Strategy,
     /// Whether the boot ID must change.
     pub reboots: bool,
 }
 
 impl Scope {
-    /// The built-in rows: name, strategy, boot ID must change.
+    /// The built-in scopes: name, strategy, and whether the boot ID must change.
     pub const BUILT_IN: &'static [(&'static str, Strategy, bool)] = &[
         ("service-restart", Strategy::CordonOnly, false),
         ("reboot", Strategy::Drain, true),
         ("power-off", Strategy::Drain, true),
     ];
-    /// What `check` and `plan` assume.
+    /// The default scope of `check` and `plan`.
     pub const DEFAULT: &'static str = "reboot";
 
-    /// Why this strategy, in a few words.
+    /// Returns a short explanation of the strategy.
     #[must_use]
     pub const fn strategy_reason(&self) -> &'static str {
         match (self.strategy, self.reboots) {
-            (Strategy::Drain, true) => "the node goes down and its pods with it",
+            (Strategy::Drain, true) => "the node and its pods go down",
             (Strategy::CordonOnly, false) => "its containers keep running",
-            _ => "the configuration says so",
+            _ => "set in the configuration",
         }
     }
 
-    /// Looks a scope up: the configuration first, then the built-in ones.
+    /// Finds a scope by name. Configured scopes take precedence over built-in ones.
     ///
     /// # Errors
-    /// If there is none of that name.
+    /// If no scope has this name.
     pub fn find(settings: &Settings, name: &str) -> Result<Self, UnknownName> {
         if let Some(row) = settings.scopes.get(name) {
             return Ok(Self { name: name.to_owned(), strategy: row.strategy, reboots: row.reboots });

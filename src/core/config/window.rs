@@ -1,7 +1,7 @@
-//! When unattended runs may start: the mode, and windows as a configuration file writes them.
+//! The mode and the windows, which control when unattended runs can start.
 //!
-//! Zones come from the time zone database that is compiled in and never from the machine's: a laptop, the service and
-//! a replayed night judge alike, and a minimal image needs no files.
+//! Time zones come from the bundled database, never from the host. The CLI, the service and the simulator therefore
+//! agree, and the image needs no time zone files.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,11 +14,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use crate::api::UnknownName;
 
 crate::api::names! {
-    /// What maint does by itself. It binds unattended runs; a person's is judged by the gates alone.
+    /// Whether maint starts unattended runs. Manual runs depend only on the gates.
     Mode, "mode", {
-        /// Nothing: it judges and reports what it would have done.
+        /// maint evaluates the gates and reports what it would have done.
         Observe = "observe",
-        /// It starts runs in windows when all gates agree.
+        /// maint starts runs inside windows when all gates pass.
         Auto = "auto",
     }
 }
@@ -59,31 +59,32 @@ impl Weekday {
     }
 }
 
-/// One `[[windows]]` of the configuration: days, a start, and a length or an end.
+/// One `[[windows]]` entry: days, a start time, and a duration or an end time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Window {
-    /// Its name, kebab-case: openings and reports are called after it.
+    /// The window's kebab-case name, which identifies its occurrences and reports.
     pub name: String,
-    /// Days on which it opens. What reaches past midnight belongs to the day on which it opened.
+    /// Days on which the window opens. A window that extends past midnight belongs to the day on which it opened.
     pub days: Vec<Weekday>,
-    /// When it opens, by the clock of its zone.
+    /// The local time at which the window opens.
     pub start: TimeOfDay,
-    /// How long it stays open, as time that passes; exactly one of `duration` and `end` is set.
+    /// How long the window stays open, in elapsed time. Exactly one of `duration` and `end` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration: Option<WindowDuration>,
-    /// When it closes, by the clock of its zone: on the next day where that is before `start`.
+    /// The local time at which the window closes. A time before `start` means the next day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<TimeOfDay>,
-    /// Its time zone.
+    /// The time zone of `start` and `end`.
     pub zone: Zone,
 }
 
 impl Window {
-    /// A window may be open for a week: after that the same day comes again.
+    /// The maximum duration: one week, after which the window repeats.
     pub const MAX_DURATION: WindowDuration = WindowDuration::from_minutes(7 * 24 * 60);
 
-    /// How long it is open on a day without a change of the clocks; none where neither length nor end is set.
+    /// Returns the duration on a day without a daylight saving change, or `None` if neither `duration` nor `end` is
+    /// set.
     #[must_use]
     pub fn nominal_duration(&self) -> Option<WindowDuration> {
         match (self.duration, self.end) {
@@ -98,7 +99,7 @@ impl Window {
     }
 }
 
-/// A time of the day by the clock: `HH:MM`.
+/// A wall-clock time: `HH:MM`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TimeOfDay(pub Time);
 
@@ -106,8 +107,8 @@ impl FromStr for TimeOfDay {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("`{text}` is no time of the day, wanted HH:MM from 00:00 to 23:59");
-        // jiff reads more than a person would take for a time of the day, such as a whole date.
+        let invalid = || format!("`{text}` is not a valid time of day, expected HH:MM from 00:00 to 23:59");
+        // jiff also accepts other formats, such as a full date and time.
         let plain = text.len() == 5 && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b':');
         text.parse().ok().filter(|_| plain).map(Self).ok_or_else(invalid)
     }
@@ -119,12 +120,12 @@ impl fmt::Display for TimeOfDay {
     }
 }
 
-/// A length of time in whole minutes: `6h`, `1h30m`, `2d`. Days have 24 hours.
+/// A duration with a precision of one minute, such as `6h`, `1h30m` or `2d`. A day is 24 hours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WindowDuration(pub SignedDuration);
 
 impl WindowDuration {
-    /// Of so many minutes.
+    /// Creates a duration from a number of minutes.
     #[must_use]
     pub const fn from_minutes(minutes: i64) -> Self {
         Self(SignedDuration::from_secs(minutes.saturating_mul(60)))
@@ -135,7 +136,7 @@ impl FromStr for WindowDuration {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("`{text}` is no length in whole minutes, wanted such as 6h, 1h30m or 2d");
+        let invalid = || format!("`{text}` is not a valid duration, expected whole minutes such as 6h, 1h30m or 2d");
         let span: Span = text.parse().map_err(|_| invalid())?;
         let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| invalid())?;
         let is_exact = duration.as_secs() % 60 == 0 && duration.subsec_nanos() == 0;
@@ -162,7 +163,7 @@ impl Zone {
     /// UTC.
     pub const UTC: Self = Self(TimeZone::UTC);
 
-    /// Its rules.
+    /// Returns the time zone's rules.
     #[must_use]
     pub const fn rules(&self) -> &TimeZone {
         &self.0
@@ -177,7 +178,7 @@ impl FromStr for Zone {
         match database.get(name) {
             Ok(zone) if zone.iana_name().is_some() && !zone.is_unknown() => Ok(Self(zone)),
             _ => {
-                // The list of all would fill a screen; the nearest one is enough.
+                // The full list is too long to print, so only suggest the closest match.
                 let known = database.available().map(|known| known.as_str().to_owned()).collect();
                 Err(match UnknownName::new("time zone", name, known).nearest {
                     Some(nearest) => format!("unknown time zone `{name}`, did you mean `{nearest}`?"),
@@ -194,7 +195,7 @@ impl fmt::Display for Zone {
     }
 }
 
-/// Written as text: what `Display` shows is what `FromStr` reads.
+/// Implements serde through `Display` and `FromStr`.
 macro_rules! as_text {
     ($($type:ty),*) => { $(
         impl Serialize for $type {
@@ -225,19 +226,23 @@ mod tests {
         let rows = [
             ("a time", shown::<TimeOfDay>("22:30"), Ok("22:30")),
             ("midnight", shown::<TimeOfDay>("00:00"), Ok("00:00")),
-            ("no 24:00", shown::<TimeOfDay>("24:00"), Err("`24:00` is no time of the day")),
-            ("no seconds", shown::<TimeOfDay>("22:30:15"), Err("`22:30:15` is no time of the day")),
-            ("not short", shown::<TimeOfDay>("7:00"), Err("`7:00` is no time of the day")),
-            ("no dots", shown::<TimeOfDay>("22.30"), Err("`22.30` is no time of the day")),
+            ("no 24:00", shown::<TimeOfDay>("24:00"), Err("`24:00` is not a valid time of day")),
+            ("no seconds", shown::<TimeOfDay>("22:30:15"), Err("`22:30:15` is not a valid time of day")),
+            ("not short", shown::<TimeOfDay>("7:00"), Err("`7:00` is not a valid time of day")),
+            ("no dots", shown::<TimeOfDay>("22.30"), Err("`22.30` is not a valid time of day")),
             ("hours", shown::<WindowDuration>("6h"), Ok("6h")),
             ("hours and minutes", shown::<WindowDuration>("1h 30m"), Ok("1h30m")),
             ("minutes", shown::<WindowDuration>("45m"), Ok("45m")),
             ("days", shown::<WindowDuration>("2d"), Ok("48h")),
-            ("no seconds", shown::<WindowDuration>("90s"), Err("`90s` is no length in whole minutes")),
-            ("no months", shown::<WindowDuration>("1mo"), Err("`1mo` is no length")),
-            ("no bare number", shown::<WindowDuration>("6"), Err("`6` is no length")),
+            (
+                "no seconds",
+                shown::<WindowDuration>("90s"),
+                Err("`90s` is not a valid duration, expected whole minutes"),
+            ),
+            ("no months", shown::<WindowDuration>("1mo"), Err("`1mo` is not a valid duration")),
+            ("no bare number", shown::<WindowDuration>("6"), Err("`6` is not a valid duration")),
             ("a zone", shown::<Zone>("Europe/Berlin"), Ok("Europe/Berlin")),
-            ("in small letters", shown::<Zone>("europe/berlin"), Ok("Europe/Berlin")),
+            ("lowercase", shown::<Zone>("europe/berlin"), Ok("Europe/Berlin")),
             ("UTC", shown::<Zone>("UTC"), Ok("UTC")),
             (
                 "misspelt",
@@ -245,7 +250,7 @@ mod tests {
                 Err("unknown time zone `Europe/Berln`, did you mean `Europe/Berlin`?"),
             ),
             ("no abbreviation", shown::<Zone>("CEST-7"), Err("unknown time zone `CEST-7`")),
-            ("jiff's own word for none", shown::<Zone>("Etc/Unknown"), Err("unknown time zone `Etc/Unknown`")),
+            ("jiff's placeholder zone", shown::<Zone>("Etc/Unknown"), Err("unknown time zone `Etc/Unknown`")),
         ];
         for (name, got, expected) in rows {
             match expected {

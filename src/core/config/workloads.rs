@@ -1,18 +1,18 @@
-//! `[workloads]` and `[[databases]]`: what only the owner of a cluster can say of its pods.
+//! `[workloads]` and `[[databases]]`: information about pods that maint cannot discover by itself.
 
 use serde::{Deserialize, Serialize};
 
 use super::PodSelection;
 
-/// What gate `workloads` warns of.
+/// Settings for the warnings of the `workloads` gate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Workloads {
-    /// Labels of the pods of Jobs that should not be cut short.
+    /// Label selectors for pods of Jobs that should not be interrupted.
     pub jobs: Vec<PodSelection>,
-    /// Labels of the pods that people log in by, one entry for each provider.
+    /// Label selectors for identity provider pods, one per provider.
     pub identity_providers: Vec<PodSelection>,
-    /// Nodes up to which room is counted, which takes a list of all pods.
+    /// Maximum cluster size for the capacity check, which lists all pods.
     pub capacity_max_nodes: usize,
 }
 
@@ -29,14 +29,14 @@ impl Default for Workloads {
     }
 }
 
-/// A database that is known by the labels of its pods.
+/// A database identified by the labels of its pods.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Database {
-    /// Its namespace.
+    /// Namespace of the pods.
     pub namespace: String,
-    /// Labels of its instances.
+    /// Label selector for the instances.
     pub pods: PodSelection,
-    /// How many there are when it is whole: a pod that is missing cannot tell.
+    /// The expected number of instances, which maint needs to detect a missing pod.
     pub instances: usize,
 }

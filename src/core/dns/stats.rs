@@ -1,4 +1,4 @@
-//! Numbers of ready endpoints at instants, added up to lengths of time.
+//! Accumulates samples of the ready endpoint count into durations.
 
 use jiff::Timestamp;
 
@@ -8,32 +8,32 @@ use crate::facts::{EndpointSlice, Source};
 
 /// Milliseconds.
 const SECOND: i64 = 1000;
-/// A number holds for as long as a gate would believe it, in milliseconds.
+/// How long a sample stays valid, in milliseconds. Gates use the same limit.
 const MAX_SAMPLE_AGE: i64 = EndpointSlice::SPEC.max_age_seconds * SECOND;
 
-/// A record that is being added to. Lengths are in milliseconds, and come on top of the record's seconds.
+/// A [`DnsRecord`] being updated. Durations are in milliseconds and add to the seconds already in the record.
 #[derive(Debug, Clone)]
 pub(super) struct DnsStats {
     record: DnsRecord,
-    /// Up to when it is counted, and the number then.
+    /// The time of the last sample. `ready` is its value.
     until: Timestamp,
     ready: Option<i64>,
     zero: i64,
     unknown: i64,
     unwatched: i64,
-    /// Counted as watched since the watch last said something.
+    /// Time counted as watched since the last watch event.
     unconfirmed: i64,
 }
 
 impl DnsStats {
-    /// Goes on from what a record has. What happened since it was written is not known.
+    /// Continues from stored statistics. The time since they were written counts as unknown.
     pub(super) fn resume(written: Option<&DnsRecord>, now: Timestamp) -> Self {
         let record = written.cloned().unwrap_or_default();
         let until = record.counted_until.as_ref().and_then(Time::instant).map_or(now, |until| until.min(now));
         Self { record, until, ready: None, zero: 0, unknown: 0, unwatched: 0, unconfirmed: 0 }
     }
 
-    /// So many are ready now; none: it could not be read. `watched`: a watch was at work since the last number.
+    /// Adds a sample. `ready` is `None` if the read failed. `watched` is true if a watch has run since the last sample.
     pub(super) fn add_sample(&mut self, ready: Option<i64>, watched: bool, now: Timestamp) {
         let elapsed = (now.as_millisecond() - self.until.as_millisecond()).max(0);
         if self.ready.is_some() && ready.is_some() && elapsed <= MAX_SAMPLE_AGE {
@@ -53,18 +53,18 @@ impl DnsStats {
         }
     }
 
-    /// The watch was at work until now, and told of no change.
+    /// Records that the watch ran until now and reported no change.
     pub(super) fn watched_until(&mut self, now: Timestamp) {
         self.add_sample(self.ready, true, now);
         self.confirm_watch();
     }
 
-    /// The watch said something: it was alive.
+    /// Confirms that the watch was alive up to this point.
     pub(super) const fn confirm_watch(&mut self) {
         self.unconfirmed = 0;
     }
 
-    /// The watch was dead, perhaps since its last word.
+    /// Counts the time since the last watch event as unwatched.
     pub(super) fn discount_watch(&mut self) {
         self.unwatched += std::mem::take(&mut self.unconfirmed);
     }
@@ -84,10 +84,10 @@ impl DnsStats {
         let rounded_up = |seconds: i64, more: i64| seconds.saturating_add((more + SECOND - 1) / SECOND);
         let record = self.record.clone();
         DnsRecord {
-            // The shortest outage is one.
+            // Any outage counts as at least one second.
             zero_ready_seconds: rounded_up(record.zero_ready_seconds, self.zero).max(record.had_outage().into()),
             unknown_seconds: rounded_up(record.unknown_seconds, self.unknown),
-            // Rounded down: each renewal of a watch takes a few milliseconds.
+            // Rounded down, because each watch restart takes a few milliseconds.
             unwatched_seconds: record.unwatched_seconds.saturating_add(self.unwatched / SECOND),
             counted_until: Some(Time::from(self.until)),
             ..record

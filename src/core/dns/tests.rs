@@ -1,4 +1,4 @@
-//! What looks and a watch tell, in which order, and the figures that come of it.
+//! Tests of the DNS statistics for sequences of polls and watch events.
 
 use jiff::SignedDuration;
 use serde_json::json;
@@ -13,9 +13,9 @@ use Step::*;
 #[derive(Clone, Copy)]
 enum Step {
     Poll(usize),
-    /// A look that was asked for a second ago.
+    /// A poll whose request started one second earlier.
     SlowPoll(usize),
-    /// Both say ready, and the node of the second is dead.
+    /// Both endpoints report ready, but the node of the second is dead.
     DeadNode,
     FailedPoll,
     Watch(usize),
@@ -52,7 +52,7 @@ fn facts(mut world: World, requested_at: Timestamp, dead: bool) -> Facts {
     facts
 }
 
-/// Plays what is seen at so many milliseconds.
+/// Runs a script of steps, each at an offset in milliseconds.
 fn run_script(script: &[(i64, Step)]) -> DnsRecord {
     let mut record = Maintenance::new("a", MaintenanceSpec::default());
     record.status = Some(MaintenanceStatus { phase: "Draining".into(), ..MaintenanceStatus::default() });
@@ -77,25 +77,26 @@ fn run_script(script: &[(i64, Step)]) -> DnsRecord {
     tracker.record().expect("figures")
 }
 
-/// Name, what follows a look and a watch that saw two, the words, events as `second:ready`, changes, seconds unwatched.
+/// Columns: name, steps after an initial poll and watch event with two endpoints, summary, events as `second:ready`,
+/// changes, unwatched seconds.
 #[rustfmt::skip]
 const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     ("nothing happens", &[(10_000, Poll(2))], "DNS never below 2", "0:2", 0, 0),
     ("one moves", &[(1000, Watch(1)), (3000, Watch(2)), (10_000, Poll(2))], "DNS never below 1", "0:2 1:1 3:2", 2, 0),
-    ("a gap between two looks", &[(1000, Watch(0)), (1200, Watch(2)), (10_000, Poll(2))], "NO DNS for 1 s", "0:2 1:0 1:2", 2, 0),
-    ("gaps are added, then rounded", &[(1000, Watch(0)), (2200, Watch(1)), (4000, Watch(0)), (5200, Watch(1))], "NO DNS for 3 s", "0:2 1:0 2:1 4:0 5:1", 4, 0),
-    ("the slice is deleted", &[(1000, Deleted), (5000, Poll(0))], "NO DNS for 4 s and not seen back", "0:2 1:0", 1, 0),
-    ("a list that the watch overtook", &[(1000, Watch(0)), (1500, SlowPoll(2)), (4000, Watch(2))], "NO DNS for 3 s", "0:2 1:0 4:2", 2, 0),
+    ("a gap between two polls", &[(1000, Watch(0)), (1200, Watch(2)), (10_000, Poll(2))], "NO DNS for 1s", "0:2 1:0 1:2", 2, 0),
+    ("gaps are added, then rounded", &[(1000, Watch(0)), (2200, Watch(1)), (4000, Watch(0)), (5200, Watch(1))], "NO DNS for 3s", "0:2 1:0 2:1 4:0 5:1", 4, 0),
+    ("the slice is deleted", &[(1000, Deleted), (5000, Poll(0))], "NO DNS for 4s, no recovery observed", "0:2 1:0", 1, 0),
+    ("a list that the watch overtook", &[(1000, Watch(0)), (1500, SlowPoll(2)), (4000, Watch(2))], "NO DNS for 3s", "0:2 1:0 4:2", 2, 0),
     ("a pod counts once for both families", &[(1000, OtherFamily(2))], "DNS never below 2", "0:2", 0, 0),
     ("the watch revives no dead node", &[(1000, DeadNode), (2000, Watch(2)), (5000, Poll(2))], "DNS never below 1", "0:2 1:1 5:2", 2, 0),
     ("the watch is renewed", &[(5000, Ended), (5020, Watch(2)), (10_000, Poll(2))], "DNS never below 2", "0:2", 0, 0),
-    ("the watch is away", &[(2000, Ended), (4000, Poll(2)), (7000, Watch(2))], "DNS never seen below 2", "0:2", 0, 5),
+    ("the watch is down", &[(2000, Ended), (4000, Poll(2)), (7000, Watch(2))], "DNS never seen below 2", "0:2", 0, 5),
     ("the watch hangs", &[(10_000, Poll(1)), (15_000, Hung), (20_000, Poll(1))], "DNS never seen below 1", "0:2 10:1", 1, 20),
-    ("a look fails", &[(2000, Poll(2)), (4000, FailedPoll), (9000, Poll(2))], "DNS never seen below 2 (unknown for 7 s)", "0:2 2:? 9:2", 0, 0),
-    ("Leases are old after the API was away", &[(4000, FailedPoll), (6000, DeadNode), (9000, Poll(2))], "DNS never seen below 2 (unknown for 9 s)", "0:2 0:? 9:2", 0, 0),
-    ("a slice makes no sense", &[(1000, Malformed), (3000, Poll(2))], "DNS never seen below 2 (unknown for 3 s)", "0:2 0:? 3:2", 0, 0),
-    ("the process stood still", &[(60_000, Watch(2))], "DNS never seen below 2 (unknown for 60 s)", "0:2 0:? 60:2", 0, 0),
-    ("a new leader in an outage", &[(1000, Watch(0)), (3000, Poll(0)), (4000, NewLeader), (18_000, Watch(0)), (19_000, Poll(0)), (22_000, Watch(1))], "NO DNS for 5 s (unknown for 16 s)", "0:2 1:0 3:? 19:0 22:1", 2, 0),
+    ("a poll fails", &[(2000, Poll(2)), (4000, FailedPoll), (9000, Poll(2))], "DNS never seen below 2 (unknown for 7s)", "0:2 2:? 9:2", 0, 0),
+    ("Leases are stale after an API outage", &[(4000, FailedPoll), (6000, DeadNode), (9000, Poll(2))], "DNS never seen below 2 (unknown for 9s)", "0:2 0:? 9:2", 0, 0),
+    ("a slice is malformed", &[(1000, Malformed), (3000, Poll(2))], "DNS never seen below 2 (unknown for 3s)", "0:2 0:? 3:2", 0, 0),
+    ("the process was paused", &[(60_000, Watch(2))], "DNS never seen below 2 (unknown for 1m)", "0:2 0:? 60:2", 0, 0),
+    ("a new leader in an outage", &[(1000, Watch(0)), (3000, Poll(0)), (4000, NewLeader), (18_000, Watch(0)), (19_000, Poll(0)), (22_000, Watch(1))], "NO DNS for 5s (unknown for 16s)", "0:2 1:0 3:? 19:0 22:1", 2, 0),
 ];
 
 #[test]

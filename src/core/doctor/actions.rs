@@ -9,7 +9,6 @@ use crate::facts::{DaemonSet, Facts};
 use crate::kured::{SentinelError, kured_container, sentinel_of};
 use crate::plan::Preflight;
 
-/// The row of this family.
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Actions,
     doc: "the pods that request or perform a reboot",
@@ -26,7 +25,7 @@ pub enum DryRun {
     Rejected(String),
     /// The caller lacks a permission that the check needs.
     NotPermitted,
-    /// The API server did not answer.
+    /// The API server did not respond.
     Failed(String),
 }
 

@@ -1,4 +1,4 @@
-//! Family `kured-installation`: where kured runs, and where it does not.
+//! Family `kured-installation`: which nodes run kured.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,16 @@ use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{KuredPod, Node};
 use crate::kured::{Installation, container_of, installations, pods_of};
 
-/// The row of this family.
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Installation,
-    doc: "where kured runs, and where it does not",
+    doc: "which nodes run kured",
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods],
     check,
 };
 
-/// What follows where there is no kured.
+/// The message for a cluster without kured.
 pub(super) const NOT_INSTALLED: &str =
-    "kured is not installed: nodes are rebooted by action pod or by a person, and no wish comes by itself";
+    "kured is not installed: reboots need action pod or a user, and none is requested automatically";
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -46,7 +45,7 @@ fn check_rollout(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, re
     let (daemon_set, object) = (installation.daemon_set, installation.object());
     let version = match &installation.template.version {
         Ok(version) => version.to_string(),
-        Err(_) => "of an unknown version".to_owned(),
+        Err(_) => "(unknown version)".to_owned(),
     };
     let (updated, desired) = (daemon_set.updated, daemon_set.desired);
     let mut revisions: Vec<_> =
@@ -60,7 +59,7 @@ fn check_rollout(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, re
         )));
         return;
     }
-    let progress = format!("{updated} of {desired} pods updated, {} revisions", revisions.len());
+    let progress = format!("{updated} of {desired} pods updated, {}", crate::text::count(revisions.len(), "revision"));
     results.push(
         CheckResult::new(
             Status::Block,
@@ -75,7 +74,7 @@ fn check_rollout(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, re
     );
 }
 
-/// Pods that run kured, those that have ended left out.
+/// Returns the kured pods that have not finished.
 fn running<'a>(pods: &'a [&'a KuredPod]) -> impl Iterator<Item = &'a KuredPod> {
     pods.iter().copied().filter(|pod| !pod.is_finished() && container_of(&pod.containers).is_some())
 }
@@ -84,7 +83,7 @@ fn check_readiness(pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
     for pod in running(pods).filter(|pod| !pod.is_ready()) {
         let object = format!("Pod {}", pod.metadata.full_name());
         let node = pod.node_name.as_deref().unwrap_or("no node");
-        let message = format!("{object} on {node} is not Ready: kured will not come there");
+        let message = format!("{object} on {node} is not Ready, so kured cannot reboot that node");
         results.push(
             CheckResult::new(Status::Block, Some(Reason::KuredPodNotReady), message)
                 .with(Evidence::new(&object, "status.conditions[Ready]", "not True", "True"))
@@ -103,21 +102,24 @@ fn check_coverage(pods: &[&KuredPod], nodes: &[&Node], results: &mut Vec<CheckRe
     let without: Vec<&str> = on.iter().filter(|(_, pods)| pods.is_empty()).map(|(node, _)| *node).collect();
     if !without.is_empty() {
         let message = format!(
-            "no kured runs on {}: a reboot of these is a person's or action pod's",
+            "kured does not run on {}: reboots there need action pod or a user",
             list_names(without.iter().copied())
         );
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredPodNotReady), message)
-                .with(Evidence::new("Nodes", "pods of kured", without.join(", "), "one on each node"))
-                .help("if kured should run there: look at tolerations and nodeSelector (chart: tolerations, nodeSelector)"),
+                .with(Evidence::new("Nodes", "kured pods", without.join(", "), "one on each node"))
+                .help(
+                    "if kured should run there, check its tolerations and nodeSelector (chart: tolerations, \
+                     nodeSelector)",
+                ),
         );
     }
     for (node, pods) in on.iter().filter(|(_, pods)| pods.len() > 1) {
-        let message = format!("{} kureds run on {node}: {}", pods.len(), pods.join(", "));
+        let message = format!("{} kured pods run on {node}: {}", pods.len(), pods.join(", "));
         results.push(
             CheckResult::new(Status::Block, Some(Reason::KuredTwiceOnNode), message)
-                .with(Evidence::new(format!("Node {node}"), "pods of kured", pods.join(", "), "one"))
-                .help("delete the one too many, or give the DaemonSets disjoint nodeSelectors"),
+                .with(Evidence::new(format!("Node {node}"), "kured pods", pods.join(", "), "one"))
+                .help("remove the extra kured, or give the DaemonSets disjoint nodeSelectors"),
         );
     }
 }

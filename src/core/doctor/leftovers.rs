@@ -1,7 +1,7 @@
-//! Family `leftovers`: what a kured that crashed or lost its lock left on nodes.
+//! Family `leftovers`: cordons, annotations and taints left by a kured that crashed or lost its lock.
 //!
-//! kured uncordons and removes its annotation only in a start-up that finds itself in the lock. Where its entry had
-//! expired, was taken away, or the API was out for minutes at its start, both stay (kured#63, #955).
+//! kured uncordons a node and removes its annotation only if it holds the lock at startup. Both remain if its lock
+//! entry expired or was removed, or if the API was down for minutes at startup (kured#63, kured#955).
 
 use jiff::Timestamp;
 
@@ -12,7 +12,6 @@ use crate::facts::{KuredPod, Node};
 use crate::kured::lock::Lock;
 use crate::kured::{Flag, LockLocations, Window, find_locks_in};
 
-/// The row of this family.
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Leftovers,
     doc: "what kured left on nodes",
@@ -20,7 +19,7 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-/// Field manager of kured's writes: its client's default.
+/// kured's field manager, which is its client's default.
 const KURED: &str = "kured";
 /// The taint that kured's documentation suggests.
 const SUGGESTED_TAINT: &str = "weave.works/kured-node-reboot";
@@ -30,7 +29,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
     let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::of(input, &mut results);
     let (Some(daemon_sets), Some(nodes), Some(pods)) = (daemon_sets, nodes, pods) else { return results };
-    // Where a lock cannot be read nobody can say that a node does not hold it: the lock's own family tells.
+    // If a lock cannot be read, any node might hold it. Family `kured-lock` reports the details.
     let held = match find_locks_in(&daemon_sets) {
         LockLocations::NotInstalled => Some(Vec::new()),
         LockLocations::Unreadable(_) => None,
@@ -60,11 +59,11 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         results.push(CheckResult::new(
             Status::Unknown,
             Some(Reason::KuredLockUnreadable),
-            "which cordons of kured are left over is not known while its lock cannot be read",
+            "cannot check for leftover kured cordons because kured's lock cannot be read",
         ));
     }
     if results.len() == unread {
-        results.push(CheckResult::pass(format!("nothing is left over on {} nodes", nodes.len())));
+        results.push(CheckResult::pass(format!("no leftovers on {}", crate::text::count(nodes.len(), "node"))));
     }
     results
 }
@@ -74,18 +73,18 @@ fn check_cordon(node: &Node, results: &mut Vec<CheckResult>) {
     if !node.unschedulable || node.unschedulable_manager.as_deref() != Some(KURED) {
         return;
     }
-    let message = format!("kured cordoned {name} and holds no lock for it: it will not uncordon it any more");
+    let message = format!("kured cordoned {name} but holds no lock for it, so it will not uncordon the node");
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::TargetCordonedByOther), message)
-            .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", "true by kured", "not cordoned"))
-            .help(format!("kubectl uncordon {name}   after a look at why it was left: kubectl describe node {name}")),
+            .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", "true, set by kured", "not cordoned"))
+            .help(format!("kubectl uncordon {name}   # first check the cause: kubectl describe node {name}")),
     );
 }
 
 fn check_annotation(node: &Node, results: &mut Vec<CheckResult>) {
     let name = &node.metadata.name;
     let Some(text) = node.metadata.annotations.get(ANNOTATION_KURED_IN_PROGRESS) else { return };
-    // It is a wish until the node has come back since; kured writes it once and never renews it.
+    // The annotation is a reboot request until the node has restarted. kured writes it once and never updates it.
     let written: Option<Timestamp> = text.parse().ok();
     let back = node.condition("Ready").and_then(|ready| ready.last_transition);
     let is_stale = match (written, back) {
@@ -94,17 +93,17 @@ fn check_annotation(node: &Node, results: &mut Vec<CheckResult>) {
         (_, None) => false,
     };
     if is_stale {
-        let message = format!("{name} has come back since kured marked it for a reboot, and the mark is still there");
+        let message = format!("{name} has restarted since kured annotated it for a reboot, but the annotation remains");
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredWishUnconfirmed), message)
-                .with(Evidence::new(format!("Node {name}"), ANNOTATION_KURED_IN_PROGRESS, text, "not there"))
+                .with(Evidence::new(format!("Node {name}"), ANNOTATION_KURED_IN_PROGRESS, text, "absent"))
                 .help(format!("kubectl annotate node {name} {ANNOTATION_KURED_IN_PROGRESS}-")),
         );
     }
 }
 
-/// kured takes its taint away at every tick outside its window or without a wish: where no kured runs, or its window is
-/// closed, nobody will.
+/// kured removes its taint on every tick outside its window or without a reboot request. The taint is reported as a
+/// leftover if kured is missing, its window is closed or it no longer uses taints.
 fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results: &mut Vec<CheckResult>) {
     let flags = kured.and_then(KuredPod::flags);
     let key = flags
@@ -118,18 +117,16 @@ fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results
     let closed =
         flags.as_ref().and_then(|flags| Window::of(flags).ok()).is_some_and(|window| !window.is_open(input.now));
     let why = match &flags {
-        None => "no kured runs there",
+        None => "kured does not run there",
         Some(_) if closed => "kured's window is closed",
-        Some(flags) if flags.text(Flag::PreferNoScheduleTaint).as_deref() == Ok("") => {
-            "kured does not use taints any more"
-        }
+        Some(flags) if flags.text(Flag::PreferNoScheduleTaint).as_deref() == Ok("") => "kured no longer uses taints",
         Some(_) => return,
     };
     let name = &node.metadata.name;
     let message = format!("{name} still has kured's taint {key}, and {why}");
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
-            .with(Evidence::new(format!("Node {name}"), "spec.taints", &key, "not there"))
+            .with(Evidence::new(format!("Node {name}"), "spec.taints", &key, "absent"))
             .help(format!("kubectl taint node {name} {key}:{PREFER_NO_SCHEDULE}-")),
     );
 }

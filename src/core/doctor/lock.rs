@@ -1,4 +1,4 @@
-//! Family `kured-lock`: where the locks are, who is in them, and what is not understood.
+//! Family `kured-lock`: the location, holders and validity of kured's locks.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,9 @@ use crate::kured::{
     Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
 };
 
-/// The row of this family.
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Lock,
-    doc: "where kured's lock is and who is in it",
+    doc: "the location and holders of kured's lock",
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
     check,
 };
@@ -25,7 +24,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let places = match find_locks_in(&daemon_sets) {
         LockLocations::NotInstalled => {
             if results.is_empty() {
-                results.push(CheckResult::not_applicable("kured is not installed, and left no lock behind"));
+                results.push(CheckResult::not_applicable("kured is not installed, and no lock remains"));
             }
             return results;
         }
@@ -39,7 +38,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let records = maintenances(input, &mut results);
     let names: BTreeSet<&str> = nodes.iter().map(|node| node.metadata.name.as_str()).collect();
     for place in &places {
-        // Where there are several, a command must say which.
+        // With several locks, a suggested command must name one.
         let lock_flag = match places.as_slice() {
             [_] => String::new(),
             _ => format!(" --daemon-set {}/{}", place.namespace, place.name),
@@ -49,25 +48,25 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results
 }
 
-/// Where a lock has no place that is known: a flag that cannot be read, or kureds that disagree.
+/// The result for a lock that cannot be located, because a flag is unreadable or kured installations disagree.
 fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
     let hidden = installations(daemon_sets).iter().any(|one| {
         let texts = [Flag::DsNamespace, Flag::DsName, Flag::LockAnnotation];
         texts.into_iter().any(|flag| one.template.text(flag).is_err()) || one.template.int(Flag::Concurrency).is_err()
     });
     let status = if hidden { Status::Unknown } else { Status::Block };
-    let message = format!("where kured's lock is, and for how many nodes, is not known: {why}");
+    let message = format!("cannot determine the location and concurrency of kured's lock: {why}");
     CheckResult::new(status, Some(Reason::KuredSettingUnreadable), message)
-        .with(Evidence::new("kured's DaemonSets", "their lock", "not known", "one place, one --concurrency"))
+        .with(Evidence::new("kured's DaemonSets", "lock", "unknown", "one location and one --concurrency"))
         .help(format!(
-            "{}, {} and {} must agree for all kureds that share a lock, and stand in their pods",
+            "set {}, {} and {} to the same literal values in all kured pods that share a lock",
             Flag::DsNamespace.describe(),
             Flag::DsName.describe(),
             Flag::Concurrency.describe()
         ))
 }
 
-/// Several kureds: on one lock they take turns, on several they do not know of each other.
+/// Checks that all kured installations share one lock. With separate locks they do not coordinate.
 fn check_shared_lock(daemon_sets: &[&DaemonSet], places: &[LockLocation], results: &mut Vec<CheckResult>) {
     let kureds = installations(daemon_sets).len();
     if kureds < 2 {
@@ -75,18 +74,23 @@ fn check_shared_lock(daemon_sets: &[&DaemonSet], places: &[LockLocation], result
     }
     let objects: Vec<String> = places.iter().map(LockLocation::object).collect();
     if let [only] = objects.as_slice() {
-        results.push(CheckResult::pass(format!("{kureds} kureds share the lock on {only}")));
+        results.push(CheckResult::pass(format!("{kureds} kured installations share the lock on {only}")));
         return;
     }
     let message = format!(
-        "{kureds} kureds have {} locks ({}): they may reboot a node each at the same time where maint does not ask",
+        "{kureds} kured installations use {} locks ({}): unless maint gates them, each can reboot a node at the \
+         same time",
         objects.len(),
         objects.join(", ")
     );
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
             .with(Evidence::new("kured's DaemonSets", "locks", objects.join(", "), "one"))
-            .help(format!("set the same {} and {} for all", Flag::DsNamespace.describe(), Flag::DsName.describe())),
+            .help(format!(
+                "set the same {} and {} in all installations",
+                Flag::DsNamespace.describe(),
+                Flag::DsName.describe()
+            )),
     );
 }
 
@@ -100,20 +104,21 @@ fn check_lock(
     let field = format!("metadata.annotations[{}]", place.key);
     let text = place.text.clone().unwrap_or_default();
     let free = format!(
-        "maint lock release --garbage --yes{lock_flag}   after `kubectl get nodes` shows that none is rebooting"
+        "maint lock release --garbage --yes{lock_flag}   # first check with `kubectl get nodes` that no \
+             node is rebooting"
     );
     if let Some(Err(error)) = place.text.as_deref().map(Lock::parse) {
         results.push(
             CheckResult::new(
                 Status::Block,
                 Some(Reason::KuredLockUnreadable),
-                format!("the lock on {} {error}: no kured takes it, and none reboots", place.object()),
+                format!("the lock on {} {error}; kured cannot take it and reboots no node", place.object()),
             )
             .with(Evidence::new(
                 place.object(),
                 &field,
                 text.chars().take(80).collect::<String>(),
-                "a lock that kured wrote",
+                "a lock in kured's format",
             ))
             .help(free),
         );
@@ -124,7 +129,11 @@ fn check_lock(
             CheckResult::new(
                 Status::Block,
                 Some(Reason::KuredLockFormat),
-                format!("the lock on {} has not the format of --concurrency {}", place.object(), place.concurrency),
+                format!(
+                    "the format of the lock on {} does not match --concurrency {}",
+                    place.object(),
+                    place.concurrency
+                ),
             )
             .with(Evidence::new(
                 place.object(),
@@ -139,7 +148,7 @@ fn check_lock(
     let observed = inspect_lock(place, nodes, records, input.now);
     if observed.holders.is_empty() {
         results.push(CheckResult::pass(format!(
-            "the lock on {} is free, for {} at a time",
+            "the lock on {} is free (concurrency {})",
             place.object(),
             place.concurrency
         )));
@@ -155,16 +164,16 @@ fn check_holder(place: &LockLocation, lock_flag: &str, field: &str, holder: &Hol
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
     let (status, reason, message, help) = if let Some(record) = &holder.record {
-        let message = format!("the run {record} of maint holds the lock on {object}{since}");
+        let message = format!("maint's run {record} holds the lock on {object}{since}");
         (Status::Pass, None, message, None)
     } else if holder.is_maint {
-        let message = format!("a run of maint that is gone holds the lock on {object} ({name}){since}");
+        let message = format!("a maint run that no longer exists holds the lock on {object} ({name}){since}");
         (Status::Block, Some(Reason::KuredLockHeldByMaint), message, Some(free))
     } else if name == MANUAL {
-        let message = format!("a person holds the lock on {object} by hand{since}: no kured reboots anything");
+        let message = format!("the lock on {object} is held manually{since}, so kured reboots no node");
         (Status::Block, Some(Reason::KuredLockHeld), message, Some(free))
     } else if !holder.node_exists {
-        let message = format!("the lock on {object} names {name}, and there is no such node: a ghost{since}");
+        let message = format!("the lock on {object} is held by nonexistent node {name}{since}");
         (
             Status::Warn,
             Some(Reason::KuredLockHeld),
@@ -173,12 +182,15 @@ fn check_holder(place: &LockLocation, lock_flag: &str, field: &str, holder: &Hol
         )
     } else if holder.expired {
         let message = format!(
-            "the lock of {name} on {object} has expired{since}: kured there never gives it back, and others take it"
+            "the lock on {object} held by {name}{since} has expired; its kured will not release it, and other \
+             nodes can take it"
         );
         (Status::Warn, Some(Reason::KuredLockHeld), message, Some(free))
     } else {
-        let message =
-            format!("node {name} holds the lock on {object}{since}: its kured drains, reboots or has just come back");
+        let message = format!(
+            "node {name} holds the lock on {object}{since}: kured is draining or rebooting it, or it has \
+                 just returned"
+        );
         (Status::Warn, Some(Reason::KuredLockHeld), message, Some("maint lock show".to_owned()))
     };
     let result = CheckResult::new(status, reason, message).with(evidence);
@@ -196,9 +208,9 @@ fn check_orphaned_lock(input: &Input<'_>, place: &LockLocation, results: &mut Ve
             CheckResult::new(
                 Status::Warn,
                 Some(Reason::KuredSettingRisky),
-                format!("{} carries a lock and runs no kured", place.object()),
+                format!("{} has a lock but does not run kured", place.object()),
             )
-            .with(Evidence::new(place.object(), "containers", "none runs kured", "kured, or no lock"))
+            .with(Evidence::new(place.object(), "containers", "no kured container", "kured, or no lock"))
             .help("maint lock release --holder HOLDER --yes"),
         );
     }

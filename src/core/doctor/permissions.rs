@@ -1,13 +1,12 @@
-//! Family `rights`: what maint was refused.
+//! Family `rights`: the read permissions that maint lacks.
 
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Observation, spec_of};
 
-/// The row of this family.
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Permissions,
-    doc: "what maint itself may read",
+    doc: "maint's read permissions",
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
     check,
 };
@@ -20,7 +19,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     check_forbidden(SourceId::KuredPods, &facts.kured_pods, &mut results);
     check_forbidden(SourceId::Maintenances, &facts.maintenances, &mut results);
     if results.is_empty() {
-        results.push(CheckResult::pass("nothing that was asked for was refused"));
+        results.push(CheckResult::pass("no request was forbidden"));
     }
     results
 }
@@ -34,9 +33,9 @@ fn check_forbidden<T>(source: SourceId, observation: &Observation<T>, results: &
         CheckResult::new(
             Status::Unknown,
             Some(Reason::ObservationFailed),
-            format!("the right to list {resource} is missing: {detail}"),
+            format!("missing permission to list {resource}: {detail}"),
         )
         .with(Evidence::new(source.as_str(), "list", "forbidden", "a list"))
-        .help(format!("kubectl auth can-i list {resource} -A   asks for it; ClusterRole maint-viewer has it")),
+        .help(format!("kubectl auth can-i list {resource} -A   # ClusterRole maint-checker grants this permission")),
     );
 }

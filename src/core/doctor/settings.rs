@@ -1,4 +1,4 @@
-//! Family `kured-settings`: what the running kureds were told, and which flag to change.
+//! Family `kured-settings`: the flags of the running kured pods, and which ones to change.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,9 @@ use crate::kured::{
     ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_flags,
 };
 
-/// The row of this family.
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Settings,
-    doc: "what the running kureds were told",
+    doc: "the flags of the running kured pods",
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods],
     check,
 };
@@ -40,7 +39,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
                 continue;
             };
             let message = format!(
-                "Flux will take the lock off {} at its next reconciliation: `{manager}` set it",
+                "Flux will remove the lock from {} at its next reconciliation, because `{manager}` set it",
                 place.object()
             );
             results.push(
@@ -52,14 +51,14 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
                         "kured or maint",
                     ))
                     .with(Evidence::new(place.object(), "metadata.labels", label, "an object that Flux does not apply"))
-                    .help("hold nodes with `maint halt` or `maint hold NODE`, never with kubectl annotate"),
+                    .help("use `maint halt` or `maint hold NODE` instead of kubectl annotate"),
             );
         }
     }
     results
 }
 
-/// The same advice for several nodes is one answer.
+/// Checks the flags of each pod. Nodes with the same advice share one result.
 fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
     let mut by_advice: BTreeMap<ConfigIssue, Vec<&str>> = BTreeMap::new();
     let mut by_period: BTreeMap<String, Vec<&str>> = BTreeMap::new();
@@ -79,7 +78,7 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     }
     for (period, nodes) in &by_period {
         let message =
-            format!("kured on {} asks maint every {period} before it reboots", list_names(nodes.iter().copied()));
+            format!("kured on {} queries maint every {period} before it reboots", list_names(nodes.iter().copied()));
         results.push(CheckResult::pass(message));
     }
     let mut sorted: Vec<_> = by_advice.into_iter().collect();
@@ -87,20 +86,20 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     results.extend(sorted.into_iter().map(|(advice, nodes)| advice_result(advice, &nodes)));
     for (command, nodes) in commands {
         let message = format!(
-            "kured on {} looks at a command instead of a file ({command}): `maint reboot` cannot make it act",
+            "kured on {} uses a sentinel command instead of a file ({command}), so `maint reboot` cannot trigger it",
             list_names(nodes.iter().copied())
         );
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
                 .with(Evidence::new("kured", "--reboot-sentinel-command", &command, "a sentinel file"))
-                .help(format!("take {} away, and set --reboot-sentinel", Flag::RebootSentinelCommand.describe())),
+                .help(format!("remove {} and set --reboot-sentinel", Flag::RebootSentinelCommand.describe())),
         );
     }
     if by_period.is_empty() && results.is_empty() {
         results.push(CheckResult::new(
             Status::Unknown,
             Some(Reason::KuredPodNotReady),
-            "no pod runs kured: nothing is known of its flags",
+            "no kured pod is running, so its flags are unknown",
         ));
     }
 }
@@ -115,7 +114,7 @@ fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
     let object = format!("kured on {}", list_names(nodes.iter().copied()));
     let remedy = match flag {
         Some(_) if reason == Reason::KuredWindowTooNarrow => format!(
-            "take {}, {} and {} away, or make the window wider than maint's own",
+            "remove {}, {} and {}, or make kured's window wider than maint's",
             Flag::RebootDays.describe(),
             Flag::StartTime.describe(),
             Flag::EndTime.describe()

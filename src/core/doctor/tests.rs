@@ -1,4 +1,4 @@
-//! What the doctor says of bent clusters; whole installations are in the tests of the command line.
+//! Tests of the doctor on clusters with a single fault. The CLI tests cover complete installations.
 
 use serde_json::json;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, ago, now};
 
-/// The answers of a family on a healthy cluster with kured, bent in one place.
+/// Runs a family on a healthy cluster with kured, after applying one mutation.
 fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> Vec<CheckResult> {
     let mut world = World::healthy().with_kured();
     let mut unused = Facts::default();
@@ -32,7 +32,7 @@ fn every_family_passes_on_a_healthy_cluster() {
     assert_eq!(FAMILIES.iter().map(|family| family.id).collect::<Vec<_>>(), FamilyId::ALL);
     for family in FAMILIES {
         let results = run_family(family.id, |_, _| {});
-        assert!(!results.is_empty(), "{}: silence is no answer", family.id);
+        assert!(!results.is_empty(), "{}: no results", family.id);
         assert!(results.iter().all(|result| result.status == Status::Pass), "{}: {results:?}", family.id);
     }
 }
@@ -53,7 +53,7 @@ fn unreadable_sources_never_pass() {
     let permissions = run_family(FamilyId::Permissions, |_, facts| {
         facts.nodes = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
     });
-    assert!(permissions[0].message.contains("the right to list nodes is missing: 403"), "{permissions:?}");
+    assert!(permissions[0].message.contains("missing permission to list nodes: 403"), "{permissions:?}");
     assert!(permissions[0].remedy[0].starts_with("kubectl auth can-i list nodes -A"), "{permissions:?}");
 }
 
@@ -71,11 +71,11 @@ fn reports_each_problem_with_a_remedy() {
     }
     let rows: [Row; 18] = [
         (
-            "a node without",
+            "a node without kured",
             Installation,
             |w| w.of(SourceId::KuredPods).truncate(2),
             Status::Warn,
-            "no kured runs on worker3",
+            "kured does not run on worker3",
         ),
         (
             "not Ready",
@@ -96,31 +96,19 @@ fn reports_each_problem_with_a_remedy() {
             Installation,
             |w| w.of(SourceId::DaemonSets).clear(),
             Status::NotApplicable,
-            "kured is not installed: nodes are rebooted by action pod",
+            "kured is not installed: reboots need action pod",
         ),
         (
-            "kured#478: a ghost",
+            "kured#478: held by a deleted node",
             Lock,
             |w| lock(w, r#"{"nodeID":"old"}"#),
             Status::Warn,
-            "names old, and there is no such node: a ghost",
+            "is held by nonexistent node old",
         ),
-        (
-            "garbage",
-            Lock,
-            |w| lock(w, "x"),
-            Status::Block,
-            "is no JSON: expected value at line 1 column 1: no kured takes it",
-        ),
-        (
-            "the wrong format",
-            Lock,
-            |w| lock(w, r#"{"locks":[]}"#),
-            Status::Block,
-            "has not the format of --concurrency 1",
-        ),
-        ("by hand", Lock, |w| lock(w, r#"{"nodeID":"manual"}"#), Status::Block, "a person holds the lock"),
-        ("a node at work", Lock, |w| lock(w, r#"{"nodeID":"worker1"}"#), Status::Warn, "node worker1 holds the lock"),
+        ("garbage", Lock, |w| lock(w, "x"), Status::Block, "expected value at line 1 column 1; kured cannot take it"),
+        ("the wrong format", Lock, |w| lock(w, r#"{"locks":[]}"#), Status::Block, "does not match --concurrency 1"),
+        ("manual", Lock, |w| lock(w, r#"{"nodeID":"manual"}"#), Status::Block, "is held manually"),
+        ("held by a node", Lock, |w| lock(w, r#"{"nodeID":"worker1"}"#), Status::Warn, "node worker1 holds the lock"),
         (
             "expired",
             Lock,
@@ -129,14 +117,14 @@ fn reports_each_problem_with_a_remedy() {
             "has expired",
         ),
         (
-            "ours, gone",
+            "held by a deleted run",
             Lock,
             |w| lock(w, r#"{"nodeID":"maint:a","maint":{"maintenance":"u"}}"#),
             Status::Block,
-            "a run of maint that is gone holds the lock",
+            "a maint run that no longer exists holds the lock",
         ),
         (
-            "ours, there",
+            "held by a run in flight",
             Lock,
             |w| {
                 lock(w, r#"{"nodeID":"maint:a","maint":{"maintenance":"u"}}"#);
@@ -145,10 +133,10 @@ fn reports_each_problem_with_a_remedy() {
                 ];
             },
             Status::Pass,
-            "the run a-1 (Draining) of maint holds the lock",
+            "maint's run a-1 (Draining) holds the lock",
         ),
         (
-            "kured#63: a cordon that nobody takes off",
+            "kured#63: a leftover cordon",
             Leftovers,
             |w| {
                 node(w)["spec"]["unschedulable"] = json!(true);
@@ -156,7 +144,7 @@ fn reports_each_problem_with_a_remedy() {
                     json!([{"manager": "kured", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
             },
             Status::Warn,
-            "kured cordoned worker2 and holds no lock for it",
+            "kured cordoned worker2 but holds no lock for it",
         ),
         (
             "its own cordon while it holds the lock",
@@ -168,21 +156,21 @@ fn reports_each_problem_with_a_remedy() {
                     json!([{"manager": "kured", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
             },
             Status::Pass,
-            "nothing is left over on 3 nodes",
+            "no leftovers on 3 nodes",
         ),
         (
-            "R12: a mark that is over",
+            "a stale annotation",
             Leftovers,
             |w| node(w)["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": ago(90_000)}),
             Status::Warn,
-            "the mark is still there",
+            "the annotation remains",
         ),
         (
-            "a mark that is a wish",
+            "an annotation that is a pending request",
             Leftovers,
             |w| node(w)["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": ago(60)}),
             Status::Pass,
-            "nothing is left over",
+            "no leftovers",
         ),
         (
             "a taint of a kured that is gone",
@@ -193,16 +181,22 @@ fn reports_each_problem_with_a_remedy() {
                 w.of(SourceId::KuredPods).clear();
             },
             Status::Warn,
-            "still has kured's taint weave.works/kured-node-reboot, and no kured runs there",
+            "still has kured's taint weave.works/kured-node-reboot, and kured does not run there",
         ),
-        ("garbage hides who holds", Leftovers, |w| lock(w, "x"), Status::Unknown, "while its lock cannot be read"),
+        (
+            "an invalid lock hides its holders",
+            Leftovers,
+            |w| lock(w, "x"),
+            Status::Unknown,
+            "because kured's lock cannot be read",
+        ),
     ];
     for (row, family, mutate, status, message) in rows {
         let results = run_family(family, |world, _| mutate(world));
         let found = results.iter().find(|result| result.message.contains(message));
         assert_eq!(found.map(|result| result.status), Some(status), "{row}: {results:?}");
         let reported = found.expect("there");
-        assert!(!matches!(status, Status::Warn | Status::Block) || !reported.remedy.is_empty(), "{row}: nothing to do");
+        assert!(!matches!(status, Status::Warn | Status::Block) || !reported.remedy.is_empty(), "{row}: no remedy");
     }
 }
 
@@ -217,7 +211,7 @@ fn groups_nodes_with_the_same_problem() {
         results.iter().filter(|result| result.status == Status::Block).map(|result| result.message.as_str()).collect();
     assert_eq!(blocks.len(), 2, "{results:?}");
     assert!(blocks[0].starts_with("kured on worker1, worker3 asks nobody"), "{blocks:?}");
-    assert!(results[0].message.starts_with("kured on worker2 asks maint every 1m"), "{results:?}");
+    assert!(results[0].message.starts_with("kured on worker2 queries maint every 1m"), "{results:?}");
     assert_eq!(
         results[1].remedy,
         ["set --prometheus-url (chart: configuration.prometheusUrl): http://maint.maint/kured/$(KURED_NODE_ID)"]

@@ -1,4 +1,4 @@
-//! What budgets allow: for one pod now, and for all of a node's pods in the preview.
+//! Evaluates PodDisruptionBudgets, for a single eviction and for the preview of a drain.
 
 use std::collections::BTreeMap;
 
@@ -8,38 +8,38 @@ use super::operator::{self, Operator};
 use super::view::{DrainView, PodEntry};
 use crate::facts::{PodDisruptionBudget, UnhealthyPolicy};
 
-/// More entries in `status.disruptedPods` than this are refused (`MaxDisruptedPodSize`, Kubernetes).
+/// The API server refuses evictions if `status.disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
 const MAX_DISRUPTED_PODS: usize = 2000;
 
-/// What the API server would say to an eviction now.
+/// The API server's predicted response to an eviction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EvictionCheck {
-    /// Yes, and no budget is asked: there is none, or the pod is pending or ending.
+    /// Allowed without a budget check: no budget applies, or the pod is pending, finished or terminating.
     Unrestricted,
-    /// Yes, and its budget has no part in it: the pod is not Ready, and the budget's policy lets such go.
+    /// Allowed without using the budget: the pod is not Ready, and the budget's policy permits its eviction.
     Unhealthy,
-    /// Yes, and it takes one of what the budget allows.
+    /// Allowed, using one of the budget's disruptions.
     UsesBudget,
-    /// No.
+    /// Refused.
     Refused(Refusal),
 }
 
-/// Why it would say no.
+/// Why an eviction would be refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refusal {
-    /// The budgets could not be read, or one of them not be understood.
+    /// The budgets could not be read or parsed.
     Unknown(String),
-    /// More than one covers the pod.
+    /// More than one budget covers the pod.
     TwoBudgets(Vec<String>),
-    /// Its status is older than its spec.
+    /// The budget's status is older than its spec.
     BeingProcessed(String),
-    /// Its controller cannot compute it.
+    /// The disruption controller cannot compute the budget.
     SyncFailed(String, String),
-    /// Its controller could not compute it, and has not tried with the present spec yet.
+    /// The disruption controller failed on the previous spec and has not processed the current one yet.
     SyncFailedBefore(String, String),
-    /// The pod is not Ready, and the budget says of such what this version does not know.
+    /// The pod is not Ready, and the budget has an unknown `unhealthyPodEvictionPolicy`.
     UnknownPolicy(String, String),
-    /// It allows none now.
+    /// The budget currently allows no disruptions.
     NoneAllowed {
         /// The budget.
         budget: String,
@@ -47,21 +47,22 @@ pub enum Refusal {
         desired: i64,
         /// `status.currentHealthy`
         healthy: i64,
-        /// Who lifts it by itself, where it wants all its pods healthy at any time.
+        /// The operator that relaxes the budget, if the budget requires all of its pods to be healthy.
         operator: Option<Operator>,
     },
-    /// What it allowed was taken in this step, or just before.
+    /// The allowed disruptions were used in this step or just before it.
     Spent(String),
-    /// Too many evicted pods have not ended yet.
+    /// Too many evicted pods have not terminated yet.
     TooManyDisrupted(String),
 }
 
 impl Refusal {
-    /// The part that stays the same while the numbers change.
+    /// Returns the part of the message that stays the same while the numbers change. The planner matches the prefix "is
+    /// blocked".
     #[must_use]
     pub fn summary(&self) -> String {
         match self {
-            Self::Unknown(_) => "waits: its budgets are not known".to_owned(),
+            Self::Unknown(_) => "is waiting because its budgets are unknown".to_owned(),
             Self::TwoBudgets(names) => format!("is blocked by more than one budget ({})", names.join(", ")),
             Self::BeingProcessed(name)
             | Self::SyncFailed(name, _)
@@ -73,32 +74,31 @@ impl Refusal {
         }
     }
 
-    /// The rest.
+    /// Returns the rest of the message.
     #[must_use]
     pub fn detail(&self) -> String {
         match self {
             Self::Unknown(why) => why.clone(),
-            Self::TwoBudgets(_) => "the API server refuses every eviction then".to_owned(),
-            Self::BeingProcessed(_) => "which was changed and is not computed yet".to_owned(),
-            Self::SyncFailed(_, message) => format!("which cannot be computed: {}", message.trim_end_matches('.')),
-            Self::SyncFailedBefore(_, message) => format!(
-                "which was changed and is not computed yet; before that it could not be computed: {}",
-                message.trim_end_matches('.')
-            ),
+            Self::TwoBudgets(_) => "the API server refuses to evict such a pod".to_owned(),
+            Self::BeingProcessed(_) => "its status is not up to date yet".to_owned(),
+            Self::SyncFailed(_, message) => format!("its status cannot be computed: {}", message.trim_end_matches('.')),
+            Self::SyncFailedBefore(_, message) => {
+                format!("its status is not up to date yet, and the last sync failed: {}", message.trim_end_matches('.'))
+            }
             Self::UnknownPolicy(_, policy) => {
-                format!("which says `{policy}` of pods that are not Ready, and that is not known here")
+                format!("it has the unknown unhealthyPodEvictionPolicy `{policy}`")
             }
             Self::NoneAllowed { desired, healthy, operator, .. } => {
-                let lifted = operator.map_or_else(String::new, |one| format!("; {one} lifts it by itself"));
-                format!("which needs {desired} healthy pods and has {healthy}{lifted}")
+                let lifted = operator.map_or_else(String::new, |one| format!("; {one} relaxes it automatically"));
+                format!("it needs {} and has {healthy}{lifted}", crate::text::count(*desired, "healthy pod"))
             }
             Self::Spent(_) => String::new(),
-            Self::TooManyDisrupted(_) => format!("which counts more than {MAX_DISRUPTED_PODS} evicted pods"),
+            Self::TooManyDisrupted(_) => format!("it lists more than {MAX_DISRUPTED_PODS} disrupted pods"),
         }
     }
 }
 
-/// What the API server would say to an eviction of this pod, in the order of its own checks (policy/v1, 1.36).
+/// Predicts the response to an eviction of this pod, using the API server's order of checks (policy/v1, 1.36).
 pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
     let pod = entry.pod;
     if pod.is_terminating() || pod.is_finished() || pod.phase == "Pending" {
@@ -137,7 +137,7 @@ pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
     }
 }
 
-/// Why a budget allows none; `operator` is that of its pods, for a budget that does not tell its own.
+/// Returns why a budget allows no eviction. `operator` is the pods' operator, used if the budget does not identify one.
 fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>) -> Option<Refusal> {
     if !budget.is_observed() {
         return Some(match budget.sync_failure() {
@@ -156,54 +156,54 @@ fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>)
         return Some(Refusal::SyncFailed(name.to_owned(), message.to_owned()));
     }
     let (desired, healthy) = (budget.desired_healthy, budget.current_healthy);
-    // One that lacks healthy pods waits for those, whoever made it.
+    // A budget that merely lacks healthy pods waits for them, regardless of its operator.
     let all = budget.expected_pods > 0 && desired >= budget.expected_pods;
     let operator = Operator::of_budget(budget).or(operator).filter(|_| all);
     Some(Refusal::NoneAllowed { budget: name.to_owned(), desired, healthy, operator })
 }
 
 crate::api::names! {
-    /// What a budget says of a drain.
+    /// How a budget affects a drain.
     BudgetVerdict, "verdict", {
-        /// It never allows an eviction until somebody changes something.
+        /// It allows no eviction until it or its workload is changed.
         Permanent = "permanent",
-        /// It allows none now.
+        /// It currently allows no eviction.
         Now = "now",
-        /// It lets some go at a time.
+        /// It allows a limited number of evictions at a time.
         Waves = "waves",
-        /// It has no part in it.
+        /// It does not affect the drain.
         Free = "free",
     }
 }
 
-/// What one budget says of a node's drain.
+/// How one budget affects the drain of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BudgetSummary {
     /// Namespace of the budget.
     pub namespace: String,
-    /// Its name.
+    /// Name of the budget.
     pub name: String,
-    /// What it says.
+    /// The budget's effect on the drain.
     pub verdict: BudgetVerdict,
-    /// The operator that lifts it by itself, where it is known.
+    /// The operator that relaxes the budget automatically, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<Operator>,
-    /// Pods here that take one of what it allows.
+    /// The number of pods on the node whose eviction uses the budget.
     pub pods: usize,
     /// `status.disruptionsAllowed`
     pub allowed: i64,
-    /// How many rounds the pods here need; none where it allows none.
+    /// The number of eviction rounds needed, or `None` if the budget allows no eviction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rounds: Option<i64>,
-    /// Why, in words.
+    /// An explanation of the verdict.
     pub why: String,
-    /// What helps, where something has to.
+    /// The remedy, if one is needed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub advice: String,
 }
 
-/// What every budget that covers a pod of the node says of it, worst first.
+/// Summarizes every budget that covers a pod on the node, worst first.
 pub(super) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
     let mut covered: BTreeMap<(&str, &str), (&PodDisruptionBudget, Vec<&PodEntry<'_>>)> = BTreeMap::new();
     for entry in view.to_evict() {
@@ -217,7 +217,7 @@ pub(super) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
     found
 }
 
-/// Pods that take one of what the budget allows, whether it allows one now or not.
+/// Counts the pods whose eviction would use the budget, whether or not it currently allows one.
 fn count_budgeted(entries: &[&PodEntry<'_>]) -> usize {
     entries
         .iter()
@@ -230,7 +230,7 @@ fn summarize(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> BudgetS
     let operator = Operator::of_budget(budget).or_else(|| entries.iter().find_map(|entry| entry.operator));
     let allowed = budget.disruptions_allowed;
     let (verdict, why, advice) = if pods == 0 {
-        (BudgetVerdict::Free, "no pod here takes one of what it allows".to_owned(), String::new())
+        (BudgetVerdict::Free, "no pod on this node counts against it".to_owned(), String::new())
     } else {
         evaluate(budget, entries, operator)
     };
@@ -264,33 +264,39 @@ fn evaluate(
     match refusal(budget, &name, operator) {
         None => {
             let pods = count_budgeted(entries);
+            let pods = crate::text::count(pods, "pod");
             (
                 BudgetVerdict::Waves,
-                format!("{pods} here, {} may go at a time", budget.disruptions_allowed),
+                format!("{pods} on this node, {} at a time", budget.disruptions_allowed),
                 String::new(),
             )
         }
         Some(why @ Refusal::SyncFailedBefore(..)) => {
-            let advice = "it is looked at again; whether it can be computed now is known once its controller has tried";
-            (BudgetVerdict::Now, why.detail().trim_start_matches("which ").to_owned(), advice.to_owned())
+            let advice = "maint checks it again after the disruption controller has synced it";
+            (BudgetVerdict::Now, why.detail(), advice.to_owned())
         }
         Some(why @ Refusal::SyncFailed(..)) => {
-            let advice = "its pods' owner has no scale subresource: use minAvailable with a whole number";
-            (BudgetVerdict::Permanent, why.detail().trim_start_matches("which ").to_owned(), advice.to_owned())
+            let advice = "the pods' owner has no scale subresource: use an integer minAvailable";
+            (BudgetVerdict::Permanent, why.detail(), advice.to_owned())
         }
         Some(Refusal::NoneAllowed { .. }) if expected > 0 && desired >= expected => match operator {
             Some(one) => {
                 let primary = entries.iter().any(|entry| operator::is_primary(entry.pod));
-                let held =
-                    if primary { "it keeps the primary until that has moved" } else { "it keeps all of them for now" };
-                (BudgetVerdict::Now, format!("{held}; {one} lifts it by itself"), one.advice().to_owned())
+                let held = if primary {
+                    "it protects the primary until the switchover"
+                } else {
+                    "it currently protects all of its pods"
+                };
+                (BudgetVerdict::Now, format!("{held}; {one} relaxes it automatically"), one.advice().to_owned())
             }
-            None => {
-                (BudgetVerdict::Permanent, format!("it wants all {expected} pods healthy at any time"), remedy(budget))
-            }
+            None => (
+                BudgetVerdict::Permanent,
+                format!("it requires all of its pods ({expected}) to be healthy"),
+                remedy(budget),
+            ),
         },
         Some(Refusal::NoneAllowed { .. }) if expected == 0 => {
-            (BudgetVerdict::Now, "it counts no pods yet".to_owned(), String::new())
+            (BudgetVerdict::Now, "it does not count any pods yet".to_owned(), String::new())
         }
         Some(Refusal::NoneAllowed { .. }) => {
             let unready: Vec<String> = entries
@@ -298,31 +304,34 @@ fn evaluate(
                 .filter(|entry| !entry.pod.has_ready_condition())
                 .map(|entry| entry.pod.metadata.full_name())
                 .collect();
-            let here =
-                if unready.is_empty() { String::new() } else { format!("; not Ready here: {}", unready.join(", ")) };
+            let here = if unready.is_empty() {
+                String::new()
+            } else {
+                format!("; not Ready on this node: {}", unready.join(", "))
+            };
             let away = expected.saturating_sub(healthy).max(0);
-            let why = format!("{away} of its {expected} pods are not healthy, and it needs {desired}{here}");
-            (BudgetVerdict::Now, why, "it lets go again once they are".to_owned())
+            let why = format!("{away} of {expected} pods unhealthy, and it needs {desired} healthy{here}");
+            (BudgetVerdict::Now, why, "it allows evictions again when the pods recover".to_owned())
         }
-        Some(other) => (BudgetVerdict::Now, other.detail().trim_start_matches("which ").to_owned(), String::new()),
+        Some(other) => (BudgetVerdict::Now, other.detail(), String::new()),
     }
 }
 
-/// What would let a pod go.
+/// Returns the remedy for a budget that never allows an eviction.
 fn remedy(budget: &PodDisruptionBudget) -> String {
     let (expected, metadata) = (budget.expected_pods, &budget.metadata);
     if let Some(most) = &budget.max_unavailable {
-        return format!("it says maxUnavailable {most}: say 1, or take the budget away for the night");
+        return format!("maxUnavailable is {most}: set it to 1, or remove the budget during the maintenance");
     }
     let least = budget.min_available.as_deref().unwrap_or("?");
     if expected == 1 {
         return format!(
-            "scale its workload to 2, say maxUnavailable: 1 (a short time without), or restart it elsewhere: kubectl -n {} \
-             rollout restart, once the node is cordoned",
+            "scale the workload to 2, set maxUnavailable: 1 (causes brief downtime), or move the pod after the \
+             cordon: kubectl -n {} rollout restart",
             metadata.namespace
         );
     }
-    format!("it says minAvailable {least} of {expected}: say maxUnavailable: 1, or scale its workload up")
+    format!("minAvailable is {least} with {expected} pods: set maxUnavailable: 1, or scale the workload up")
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What becomes of a pod when its node is drained.
+//! Decides what happens to each pod when its node is drained.
 
 use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
@@ -7,27 +7,27 @@ use crate::config::Then;
 use crate::facts::{Item, Listed, Pod};
 use crate::mutant;
 
-/// What becomes of a pod.
+/// What happens to a pod in a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Disposition {
-    /// It stays, and the node counts as drained with it.
+    /// The pod stays, and the node still counts as drained.
     Stays(StayReason),
-    /// It goes in this wave.
+    /// The pod is evicted in this wave.
     Evict(Wave),
-    /// It would have to go and is not evicted.
+    /// The pod must leave the node but cannot be evicted.
     Unevictable(UnevictableReason),
 }
 
 /// Why a pod stays.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StayReason {
-    /// A static pod's mirror: the API cannot end it.
+    /// A mirror pod, which the API cannot terminate.
     Mirror,
-    /// Its DaemonSet would put it back at once.
+    /// Its DaemonSet would recreate it immediately.
     DaemonSet,
-    /// It runs no more; left so that its logs survive.
+    /// The pod has finished, and is left in place to preserve its logs.
     Finished,
-    /// A rule or a label says so.
+    /// A rule or label skips the pod.
     Skipped(TreatmentSource),
 }
 
@@ -42,29 +42,29 @@ impl std::fmt::Display for StayReason {
     }
 }
 
-/// Why a pod is not evicted although it would have to go.
+/// Why a pod that must leave the node cannot be evicted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UnevictableReason {
-    /// No controller would bring it back: it would be lost.
+    /// No controller would recreate the pod.
     NoController,
-    /// Its DaemonSet is gone, so that nothing would bring it back.
+    /// Its DaemonSet was deleted, so the pod would not be recreated.
     DaemonSetGone(String),
-    /// It is to be skipped, and kured, which drains by itself, skips nothing.
+    /// The pod should be skipped, but kured's own drain would evict it.
     SkippedWithKured(TreatmentSource),
-    /// More than one budget covers it: the API server refuses every eviction.
+    /// More than one budget covers the pod, so the API server refuses to evict it.
     TwoBudgets(Vec<String>),
-    /// Its budget never allows one.
+    /// Its budget never allows an eviction.
     Budget(String),
 }
 
 impl std::fmt::Display for UnevictableReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::NoController => f.write_str("has no controller, so nothing would bring it back"),
+            Self::NoController => f.write_str("has no controller and would not be recreated"),
             Self::DaemonSetGone(name) => {
-                write!(f, "belongs to DaemonSet {name}, which is gone, so nothing would bring it back")
+                write!(f, "belongs to deleted DaemonSet {name} and would not be recreated")
             }
-            Self::SkippedWithKured(by) => write!(f, "is skipped by {by}, and kured would drain it all the same"),
+            Self::SkippedWithKured(by) => write!(f, "is skipped by {by}, but kured would evict it"),
             Self::TwoBudgets(names) => {
                 write!(f, "has more than one budget ({}), so every eviction is refused", names.join(", "))
             }
@@ -74,7 +74,7 @@ impl std::fmt::Display for UnevictableReason {
 }
 
 impl UnevictableReason {
-    /// Why, as gates name it.
+    /// Returns the corresponding gate reason.
     #[must_use]
     pub const fn reason(&self) -> Reason {
         match self {
@@ -85,24 +85,24 @@ impl UnevictableReason {
         }
     }
 
-    /// What helps.
+    /// Returns the remedy.
     #[must_use]
     pub fn remedy(&self, namespace: &str, name: &str) -> String {
         match self {
             Self::NoController | Self::DaemonSetGone(_) => format!(
-                "delete it, or let it go: kubectl -n {namespace} annotate pod {name} {}=true",
+                "delete it, or allow its eviction: kubectl -n {namespace} annotate pod {name} {}=true",
                 crate::api::names::ANNOTATION_EVICT
             ),
             Self::SkippedWithKured(_) => {
-                "take the rule or label away, or act by `[action.pod]` instead of kured".to_owned()
+                "remove the rule or label, or reboot with `[action.pod]` instead of kured".to_owned()
             }
-            Self::TwoBudgets(_) => "change the selectors so that one budget covers it".to_owned(),
+            Self::TwoBudgets(_) => "change the selectors so that only one budget covers it".to_owned(),
             Self::Budget(_) => "see its budget".to_owned(),
         }
     }
 }
 
-/// Which DaemonSets there are: an orphan is only one where all of them are known.
+/// The UIDs of all DaemonSets. A pod counts as orphaned only if all of them are known.
 #[derive(Debug, Clone, Default)]
 pub(super) struct DaemonSets(Option<std::collections::BTreeSet<String>>);
 
@@ -112,7 +112,7 @@ impl DaemonSets {
         let mut uids = std::collections::BTreeSet::new();
         for item in items {
             match item {
-                // Without its uid (a dump) it may be anybody's.
+                // A DaemonSet without a UID (in a dump) could own any pod.
                 Item::Good(found) if !found.metadata.uid.is_empty() => drop(uids.insert(found.metadata.uid.clone())),
                 _ => return Self(None),
             }
@@ -120,14 +120,14 @@ impl DaemonSets {
         Self(Some(uids))
     }
 
-    /// Whether the DaemonSet that controls the pod is gone. Of another group, such as OpenKruise's, they are not listed.
+    /// Whether the pod's DaemonSet was deleted. DaemonSets of other API groups, such as OpenKruise's, are not listed.
     fn is_orphan(&self, pod: &Pod) -> bool {
         let (Some(uids), Some(owner)) = (&self.0, &pod.controller) else { return false };
         owner.group() == "apps" && !owner.uid.is_empty() && !uids.contains(&owner.uid)
     }
 }
 
-/// What becomes of a pod, budgets apart.
+/// Classifies a pod without considering budgets.
 pub(super) fn classify(
     pod: &Pod,
     treatment: &Treatment,
@@ -157,7 +157,7 @@ pub(super) fn classify(
             Disposition::Stays(StayReason::Skipped(by))
         };
     }
-    // What ends already ends, whoever wanted it; our own pod is evicted by ourselves.
+    // A terminating pod leaves in any case, and maint evicts its own pod itself.
     if pod.is_terminating() || treatment.force || wave.own {
         return Disposition::Evict(wave);
     }
@@ -205,13 +205,13 @@ mod tests {
         let of = |owners: Value| pod("a", json!({"metadata": {"ownerReferences": owners}}));
         let rows: Vec<(&str, Pod, &DaemonSets, bool, &str)> = vec![
             ("a Deployment's", pod("a", json!({})), &known, false, "goes: ordinary"),
-            ("bare", bare("a", json!({})), &known, false, "never: has no controller, so nothing would bring it back"),
+            ("bare", bare("a", json!({})), &known, false, "never: has no controller and would not be recreated"),
             (
                 "an owner that is no controller",
                 of(json!([{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}])),
                 &known,
                 false,
-                "never: has no controller, so nothing would bring it back",
+                "never: has no controller and would not be recreated",
             ),
             (
                 "bare, annotated",
@@ -239,7 +239,7 @@ mod tests {
                 bare("a", json!({"status": {"phase": "Pending"}})),
                 &known,
                 false,
-                "never: has no controller, so nothing would bring it back",
+                "never: has no controller and would not be recreated",
             ),
             ("bare, finished", bare("a", json!({"status": {"phase": "Succeeded"}})), &known, false, "stays: finished"),
             ("failed", pod("a", json!({"status": {"phase": "Failed"}})), &known, false, "stays: finished"),
@@ -266,7 +266,7 @@ mod tests {
                 of(owned("DaemonSet", "apps")),
                 &other,
                 false,
-                "never: belongs to DaemonSet agent, which is gone, so nothing would bring it back",
+                "never: belongs to deleted DaemonSet agent and would not be recreated",
             ),
             (
                 "orphan, annotated",
@@ -313,7 +313,7 @@ mod tests {
                 pod("a", json!({"metadata": {"labels": {"app": "keep"}}})),
                 &known,
                 true,
-                "never: is skipped by rule keep, and kured would drain it all the same",
+                "never: is skipped by rule keep, but kured would evict it",
             ),
             (
                 "maint's own, bare",
@@ -337,6 +337,6 @@ mod tests {
     #[test]
     fn remedy_for_a_bare_pod_names_the_annotation() {
         let remedy = UnevictableReason::NoController.remedy("shop", "web-0");
-        assert_eq!(remedy, "delete it, or let it go: kubectl -n shop annotate pod web-0 maint.dev/evict=true");
+        assert_eq!(remedy, "delete it, or allow its eviction: kubectl -n shop annotate pod web-0 maint.dev/evict=true");
     }
 }

@@ -1,117 +1,117 @@
-//! What is asked of the API to let a pod go, and what it can answer.
+//! Eviction requests and the API server's possible responses.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Evictions of one lane are sent one after the other, since they compete for one object: two at the same time would
-/// fight over a budget's status, or take two pods of a StatefulSet.
+/// Evictions in one queue are sent sequentially. Concurrent ones would conflict on a budget's status, or take down two
+/// pods of a StatefulSet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "uid", rename_all = "camelCase")]
 pub enum EvictionQueue {
-    /// The pods of a PodDisruptionBudget, by its uid.
+    /// The pods of a PodDisruptionBudget, identified by its UID.
     Budget(String),
-    /// The pods of a StatefulSet without a budget, by its uid.
+    /// The pods of a StatefulSet without a budget, identified by its UID.
     StatefulSet(String),
-    /// The pod, by its own uid: nothing competes with it.
+    /// A single independent pod, identified by its UID.
     Pod(String),
 }
 
-/// One eviction to be sent.
+/// An eviction request.
 ///
-/// Those of the same lane are sent in the order in which they stand, each after the answer to the one before; after an
-/// answer with [`Answer::ends_lane`] the rest of that lane is not sent.
+/// Evictions in the same queue are sent in order, each after the response to the previous one. If
+/// [`EvictionResponse::ends_queue`] is true, the rest of the queue is not sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Eviction {
     /// Namespace of the pod.
     pub namespace: String,
     /// Name of the pod.
     pub name: String,
-    /// Its uid: a successor of the same name is never hit.
+    /// UID of the pod, so that a replacement with the same name is never evicted.
     pub uid: String,
-    /// What tells the pods that its controller puts in its place here; none for a bare one.
+    /// Identifies replacements that the pod's controller creates on this node. `None` for a pod without a controller.
     pub origin: Option<PodOrigin>,
-    /// Seconds that it has to end; none: what the pod says itself.
+    /// The grace period in seconds, or `None` to use the pod's own.
     pub grace_seconds: Option<i64>,
-    /// What it competes for.
+    /// The queue that the eviction belongs to.
     pub queue: EvictionQueue,
-    /// `resourceVersion` of the budget, or of the StatefulSet, that this was decided on; empty without one. After a
-    /// refusal the lane waits until the budget has another.
+    /// The `resourceVersion` of the budget or StatefulSet that the decision was based on, or empty. After a refusal,
+    /// the queue waits for the budget's version to change.
     pub basis: String,
 }
 
-/// Whose pod it is, and which of its pods were on the node when it was asked to go.
+/// A pod's controller and its newest pod on the node at the time of the eviction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodOrigin {
-    /// Uid of its controller.
+    /// UID of the controller.
     pub controller: String,
-    /// When the newest pod of that controller on the node was made (`metadata.creationTimestamp`): what was made later took
-    /// its place. Both times are of the API server's clock.
+    /// `metadata.creationTimestamp` of the controller's newest pod on the node. Pods created later are replacements.
+    /// Both times come from the API server's clock.
     pub newest: Timestamp,
 }
 
-/// What came of one eviction.
+/// An eviction and its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EvictionResult {
-    /// What was asked.
+    /// The request.
     pub eviction: Eviction,
-    /// What the API said.
+    /// The API server's response.
     pub response: EvictionResponse,
-    /// When its answer was there, or the wait for it ended.
+    /// When the response arrived or the request timed out.
     pub at: Timestamp,
 }
 
-/// What the API said to one eviction. Measured with an API server of Kubernetes 1.36; nothing but [`Answer::Accepted`]
-/// and [`Answer::Gone`] is ever a success.
+/// The API server's response to an eviction, as observed on Kubernetes 1.36. Only [`EvictionResponse::Accepted`] and
+/// [`EvictionResponse::Gone`] are successes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EvictionResponse {
-    /// 201 (or 200): the pod is ending, or was ending already. It is gone only once the list no longer has it.
+    /// 201 or 200: the pod is terminating. It counts as gone only when it is no longer listed.
     Accepted,
     /// 404: there is no such pod.
     Gone,
     /// 429 with a cause `DisruptionBudget`.
     RefusedByBudget {
-        /// Name of the budget, from the cause's message; none where it does not say. Its namespace is the pod's.
+        /// Name of the budget, if the cause's message includes it. The budget is in the pod's namespace.
         budget: Option<String>,
-        /// Message of the cause, or of the answer where there is none.
+        /// The message of the cause, or of the response if the cause has none.
         message: String,
-        /// `Retry-After` or `details.retryAfterSeconds`: there only while the budget is being processed.
+        /// `Retry-After` or `details.retryAfterSeconds`. Set only while the budget is being processed.
         retry_after_seconds: Option<i64>,
     },
-    /// 429 without that cause: the API server sheds load, whatever the pod.
+    /// 429 without that cause: the API server is shedding load.
     Throttled {
         /// `Retry-After` or `details.retryAfterSeconds`.
         retry_after_seconds: Option<i64>,
     },
-    /// 409: another pod has the name now, or somebody wrote the pod at the same time. The list tells which.
+    /// 409: the name now belongs to another pod, or the pod was modified concurrently. The next list shows which.
     UidConflict,
-    /// 403 with the cause `NamespaceTerminating`: the pod's deletion is coming anyway.
+    /// 403 with the cause `NamespaceTerminating`: the pod will be deleted anyway.
     NamespaceTerminating,
-    /// 500 "more than one PodDisruptionBudget": stays until a budget is changed.
+    /// 500 "more than one PodDisruptionBudget". It persists until a budget is changed.
     TwoBudgets {
-        /// The answer's message; it does not name the budgets.
+        /// The response message. It does not name the budgets.
         message: String,
     },
-    /// Whatever the code: "admission webhook ... denied the request".
+    /// "admission webhook ... denied the request", with any status code.
     WebhookDenied {
-        /// The answer's message.
+        /// The response message.
         message: String,
     },
-    /// 401, or 403 for another cause: a right is missing.
+    /// 401, or 403 with another cause: a permission is missing.
     Forbidden {
-        /// The answer's message.
+        /// The response message.
         message: String,
     },
-    /// 400, 415, 422: a mistake of ours, the same at every try.
+    /// 400, 415 or 422: the request is invalid, so retrying does not help.
     Invalid {
-        /// The answer's message.
+        /// The response message.
         message: String,
     },
-    /// Another 5xx, a time-out, a cut connection: it may have happened.
+    /// Any other 5xx, a timeout or a dropped connection. The eviction might have succeeded.
     Transient {
-        /// What happened.
+        /// A description of the failure.
         message: String,
     },
-    /// An answer that is none of these. It is taken for a refusal.
+    /// Any other response. It is treated as a refusal.
     Unknown {
         /// Code and message.
         message: String,
@@ -119,7 +119,7 @@ pub enum EvictionResponse {
 }
 
 impl EvictionResponse {
-    /// Label of logs, metrics and Events.
+    /// The label used in logs, metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
@@ -138,7 +138,7 @@ impl EvictionResponse {
         }
     }
 
-    /// Whether the rest of the lane waits after it: only where this pod needs nothing more is the next one asked.
+    /// Whether the rest of the queue must wait. The next eviction is sent only after a success.
     #[must_use]
     pub const fn ends_queue(&self) -> bool {
         !matches!(self, Self::Accepted | Self::Gone)

@@ -1,4 +1,4 @@
-//! What the API said to the evictions of this process, and how long each answer counts.
+//! The responses to this process's evictions, and the backoff after each.
 
 use std::collections::BTreeMap;
 
@@ -9,80 +9,80 @@ use super::wait::WaitReason;
 use crate::facts::Pod;
 use crate::mutant;
 
-/// Milliseconds that the first answer of a kind holds its pod or lane, and the most after many.
+/// The initial and maximum backoff of a pod or queue, in milliseconds.
 type Backoff = (i64, i64);
 
-/// A budget that refused without having changed since.
+/// A budget refused the eviction and has not changed since.
 const BUDGET: Backoff = (5_000, 30_000);
-/// A webhook that denied it.
+/// A webhook denied the eviction.
 const WEBHOOK: Backoff = (10_000, 60_000);
-/// What may pass at once: 5xx, time-outs, cut connections, whatever is not known.
+/// 5xx, timeouts, dropped connections and unknown responses.
 const TRANSIENT: Backoff = (200, 5_000);
-/// A right is missing, or is not known yet to an API server that has just begun; after how many such answers in a row for
-/// one pod it is missing.
+/// An API server that has just started might not have loaded RBAC yet. A permission counts as missing only after
+/// `FORBIDDEN_TIMES` consecutive refusals for one pod.
 const FORBIDDEN: Backoff = (5_000, 5_000);
 const FORBIDDEN_TIMES: u32 = 2;
-/// Another pod has the name, or somebody wrote at the same time.
+/// The name belongs to another pod, or the pod was modified concurrently.
 const CONFLICT: Backoff = (1_000, 5_000);
-/// Two budgets that are not seen here.
+/// The API server found overlapping budgets that maint did not.
 const TWO_BUDGETS: Backoff = (30_000, 30_000);
-/// Accepted or gone, and the list does not show it: it lags behind.
+/// The eviction succeeded, but the pod list does not show it yet.
 const LAG: Backoff = (5_000, 5_000);
-/// A pod took the place of one that was evicted: what puts it back will put the next one back too.
+/// An evicted pod was replaced on the same node, which is likely to happen again.
 const RESCHEDULED: Backoff = (5_000, 60_000);
-/// Load shedding without a `Retry-After`, and the longest that one is believed.
+/// Load shedding without `Retry-After`. The maximum also caps `Retry-After`.
 const THROTTLED: Backoff = (1_000, 60_000);
 
-/// Pods, and lanes, that are remembered at most; a node has a few hundred.
+/// The maximum number of pods and queues tracked. A node has a few hundred pods at most.
 const LIMIT: usize = 2_000;
 
-/// What the API said to the evictions of this process.
+/// The responses to this process's evictions.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct EvictionHistory {
     pods: BTreeMap<String, LastResponse>,
     queues: BTreeMap<EvictionQueue, LastResponse>,
-    /// What a lane's last accepted eviction was decided on.
+    /// The `basis` of each queue's last accepted eviction.
     accepted: BTreeMap<EvictionQueue, String>,
     in_flight: BTreeMap<String, Eviction>,
     throttled: Option<(Timestamp, u32)>,
-    /// How many answers there were.
+    /// The total number of responses.
     count: u64,
 }
 
-/// The last answer, and how often it was the same in a row.
+/// The last response, and how many consecutive responses had its category.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct LastResponse {
     result: EvictionResult,
     times: u32,
-    /// How often each category came at all: failures that take turns must not reset each other's wait.
+    /// Total responses per category, so that alternating failures do not reset each other's backoff.
     totals: BTreeMap<&'static str, u32>,
     sequence: u64,
 }
 
-/// How long the `times`th answer holds: doubled each time, up to a limit.
+/// Returns the delay after the `times`th response. It doubles each time, up to the maximum.
 fn delay(backoff: Backoff, times: u32) -> SignedDuration {
     let factor = 1_i64.checked_shl(times.saturating_sub(1).min(20)).unwrap_or(1);
     SignedDuration::from_millis(backoff.0.saturating_mul(factor).min(backoff.1))
 }
 
 impl EvictionHistory {
-    /// An eviction is on its way; it ends with [`Self::note`] or [`Self::not_sent`].
+    /// Marks an eviction as in flight until [`Self::record`] or [`Self::not_sent`] is called.
     pub fn sent(&mut self, eviction: &Eviction) {
         self.in_flight.insert(eviction.uid.clone(), eviction.clone());
     }
 
-    /// An eviction was not sent after all.
+    /// Marks an eviction as not sent after all.
     pub fn not_sent(&mut self, eviction: &Eviction) {
         self.in_flight.remove(&eviction.uid);
     }
 
-    /// Whether an eviction of this pod has no answer yet.
+    /// Whether an eviction of this pod is waiting for its response.
     #[must_use]
     pub fn is_in_flight(&self, uid: &str) -> bool {
         self.in_flight.contains_key(uid)
     }
 
-    /// Takes an answer.
+    /// Records a response.
     pub fn record(&mut self, result: EvictionResult) {
         let EvictionResult { eviction: Eviction { uid, queue, basis, .. }, response, at } = &result;
         self.in_flight.remove(uid);
@@ -133,7 +133,7 @@ impl EvictionHistory {
         }
     }
 
-    /// The last answer for each pod, oldest first.
+    /// Returns the last result for each pod, oldest first.
     #[must_use]
     pub fn last(&self) -> Vec<&EvictionResult> {
         let mut all: Vec<&LastResponse> = self.pods.values().collect();
@@ -141,13 +141,13 @@ impl EvictionHistory {
         all.into_iter().map(|record| &record.result).collect()
     }
 
-    /// Whether what the lane's last accepted eviction was decided on is still as it was then: its outcome is not in it.
+    /// Whether the queue's budget or StatefulSet is unchanged since its last accepted eviction, and so does not reflect
+    /// it yet.
     pub(super) fn is_unchanged_since_eviction(&self, queue: &EvictionQueue, version: &str) -> bool {
         self.accepted.get(queue).is_some_and(|basis| basis == version && !version.is_empty())
     }
 
-    /// Whether a pod may have been evicted by an eviction whose answer says nothing, and the list of the pods is too old to
-    /// show it.
+    /// Whether an inconclusive eviction might have succeeded while the pod list is too old to show it.
     pub(super) fn may_be_evicted(&self, uid: &str, listed_at: Timestamp) -> bool {
         self.pods.get(uid).is_some_and(|record| {
             let EvictionResult { response, at, .. } = &record.result;
@@ -156,8 +156,8 @@ impl EvictionHistory {
         })
     }
 
-    /// How many evictions of a lane were accepted since its budget was asked for, or have no answer yet: it may not show
-    /// them.
+    /// Counts the queue's evictions that are in flight or were accepted since the budget was read. The budget might not
+    /// reflect them yet.
     pub(super) fn taken_since(&self, queue: &EvictionQueue, at: Timestamp) -> i64 {
         let newer = |record: &&LastResponse| {
             let EvictionResult { eviction, response, at: answered_at } = &record.result;
@@ -167,24 +167,26 @@ impl EvictionHistory {
         i64::try_from(self.pods.values().filter(newer).count().saturating_add(in_flight)).unwrap_or(i64::MAX)
     }
 
-    /// An answer after which nothing is tried again: a right is missing, or we are wrong. An API server that has just begun
-    /// may not know its rights yet, so that only its second no counts.
+    /// Returns an error that retries cannot fix: a missing permission or an invalid request. Only a repeated refusal
+    /// counts, because an API server that has just started might not have loaded RBAC yet.
     pub(super) fn fatal(&self, uid: &str) -> Option<String> {
         let record = self.pods.get(uid)?;
         match &record.result.response {
             EvictionResponse::Forbidden { message } if record.times >= FORBIDDEN_TIMES => {
-                Some(format!("maint may not evict: {message}"))
+                Some(format!("maint is not permitted to evict pods: {message}"))
             }
             EvictionResponse::Invalid { message } => {
-                Some(format!("the API server does not accept the eviction: {message}"))
+                Some(format!("the API server rejected the eviction as invalid: {message}"))
             }
             _ => None,
         }
     }
 
-    /// Whether this pod took the place of others that were evicted, and it is too early to evict it: how many those were,
-    /// and until when. It has the name of one of them, or their controller made it after they were asked to go. Its
-    /// predecessors count for nothing else.
+    /// If this pod replaces evicted pods and is still in backoff, returns the number of those pods and the end of the
+    /// backoff.
+    ///
+    /// A replacement has the name of an evicted pod, or was created by the same controller after the eviction. Its
+    /// predecessors affect nothing else.
     pub(super) fn replacement_backoff(&self, pod: &Pod, now: Timestamp) -> Option<(u32, Timestamp)> {
         let metadata = &pod.metadata;
         let controller = pod.controller.as_ref().map(|owner| owner.uid.as_str()).filter(|uid| !uid.is_empty());
@@ -206,17 +208,18 @@ impl EvictionHistory {
         (now < until).then_some((times, until))
     }
 
-    /// Until when nothing is asked at all.
+    /// Returns the end of the backoff for all evictions, if the API server is throttling.
     pub(super) fn throttled_until(&self, now: Timestamp) -> Option<Timestamp> {
         self.throttled.map(|(until, _)| until).filter(|until| now < *until)
     }
 
-    /// Whether the lane still waits after a refusal by its budget, of which this is the present `resourceVersion`.
+    /// Returns the wait if the queue is still in backoff after its budget refused an eviction. `version` is the
+    /// budget's current `resourceVersion`.
     pub(super) fn queue_wait(&self, queue: &EvictionQueue, version: &str, now: Timestamp) -> Option<WaitReason> {
         let record = self.queues.get(queue)?;
         let EvictionResult { eviction, response, at } = &record.result;
         let EvictionResponse::RefusedByBudget { budget, message, retry_after_seconds } = response else { return None };
-        // Without a budget of ours the basis is another object's.
+        // If maint sees no budget, the basis belongs to another object.
         let changed = !eviction.basis.is_empty() && !version.is_empty() && eviction.basis != version;
         let retry_after =
             retry_after_seconds.map(|seconds| SignedDuration::from_secs(seconds.clamp(1, BUDGET.1 / 1_000)));
@@ -225,7 +228,8 @@ impl EvictionHistory {
         (!changed && now < until).then_some(wait)
     }
 
-    /// Whether the pod still waits after its own last answer; `listed_at` is when the pods were asked for.
+    /// Returns the wait if the pod is still in backoff after its last response. `listed_at` is when the pods were
+    /// listed.
     pub(super) fn pod_wait(&self, uid: &str, listed_at: Timestamp, now: Timestamp) -> Option<WaitReason> {
         let record = self.pods.get(uid)?;
         let EvictionResult { response, at, .. } = &record.result;
@@ -245,7 +249,7 @@ impl EvictionHistory {
                 failed("is blocked by more than one budget", message, TWO_BUDGETS)
             }
             EvictionResponse::WebhookDenied { message } => failed("was denied by a webhook", message, WEBHOOK),
-            EvictionResponse::UidConflict => failed("was not evicted", "somebody wrote it at the same time", CONFLICT),
+            EvictionResponse::UidConflict => failed("was not evicted", "it was modified concurrently", CONFLICT),
             EvictionResponse::Transient { message } | EvictionResponse::Unknown { message } => {
                 failed("was not evicted", message, TRANSIENT)
             }

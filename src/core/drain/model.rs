@@ -1,4 +1,5 @@
-//! The next step against a server with chances: what holds whatever it answers, and that every pod is gone in the end.
+//! A property test of the drain against a fake API server with random responses. It checks the invariants at each step
+//! and that every pod is eventually evicted.
 
 use std::collections::BTreeMap;
 
@@ -16,26 +17,26 @@ use super::wait::WaitReason;
 /// Steps after which every pod must be gone.
 const MAX_STEPS: usize = 2_000;
 
-/// What the server does with an eviction that its budget allows.
+/// How the server responds to an eviction that the budget allows.
 #[derive(Debug, Clone, Copy)]
 enum Behavior {
     Accept,
     Transient,
     Throttle,
     Webhook,
-    /// A budget that was taken by others in the meantime.
+    /// Another client used up the budget in the meantime.
     Taken,
 }
 
-/// A server, its controllers and the pods of a node.
+/// A fake API server with its controllers and the pods of one node.
 struct World {
     cluster: Cluster,
     at: Timestamp,
-    /// When pods that end are gone, by uid.
+    /// When each terminating pod disappears, by UID.
     ends: BTreeMap<String, Timestamp>,
     behaviors: Vec<Behavior>,
     used: usize,
-    /// Pods that somebody replaced by others of the same name.
+    /// Pods that were replaced by others with the same name.
     replaced: Vec<String>,
 }
 
@@ -47,7 +48,7 @@ impl World {
     fn next_behavior(&mut self) -> Behavior {
         let found = self.behaviors.get(self.used % self.behaviors.len()).copied().unwrap_or(Behavior::Accept);
         self.used += 1;
-        // A server that never accepts proves nothing.
+        // Eventually accept everything, so that the drain can finish.
         if self.used > 100 { Behavior::Accept } else { found }
     }
 
@@ -55,10 +56,10 @@ impl World {
         self.cluster.budgets.iter_mut().find(|budget| budget["metadata"]["uid"] == uid)
     }
 
-    /// What the server says, checked against all that must hold of what is sent.
+    /// Checks the invariants of an eviction and returns the server's response.
     fn evict(&mut self, eviction: &Eviction) -> EvictionResponse {
         let pod = self.cluster.pods.iter().find(|pod| pod["metadata"]["uid"] == eviction.uid.as_str()).cloned();
-        assert!(!self.replaced.contains(&eviction.uid), "sent to a pod whose name another one has: {eviction:?}");
+        assert!(!self.replaced.contains(&eviction.uid), "evicted a pod that was already replaced: {eviction:?}");
         let Some(pod) = pod else { return EvictionResponse::Gone };
         assert_eq!(text(&pod, "/spec/nodeName"), NODE, "sent to a pod of another node");
         assert!(pod["metadata"]["deletionTimestamp"].is_null(), "sent to a pod that is ending");
@@ -102,7 +103,7 @@ impl World {
         }
     }
 
-    /// Pods end, their successors become Ready elsewhere, budgets have room again.
+    /// Advances time. Pods terminate, their replacements become Ready elsewhere, and budgets recover.
     fn advance(&mut self, to: Timestamp) {
         self.at = to;
         let over: Vec<String> = self.ends.iter().filter(|(_, at)| **at <= to).map(|(uid, _)| uid.clone()).collect();
@@ -130,7 +131,7 @@ fn bump(object: &mut Value) {
     object["metadata"]["resourceVersion"] = json!((version + 1).to_string());
 }
 
-/// One pod: its application (those of `budgeted` have a budget), how it is.
+/// Generates pods as (application, critical, replaced). Applications 0 and 1 have a budget.
 fn pods() -> impl Strategy<Value = Vec<(usize, bool, bool)>> {
     prop::collection::vec((0..5_usize, any::<bool>(), prop::bool::weighted(0.2)), 1..30)
 }
@@ -160,7 +161,7 @@ fn world(pods: &[(usize, bool, bool)], allowed: [i64; 2], behaviors: Vec<Behavio
             pod["spec"]["priorityClassName"] = json!("system-cluster-critical");
         }
         if *replaced {
-            // It runs elsewhere under the same name already.
+            // The pod already runs elsewhere under the same name.
             pod["spec"]["nodeName"] = json!("n2");
         }
         documents.push(pod);
@@ -181,7 +182,7 @@ fn world(pods: &[(usize, bool, bool)], allowed: [i64; 2], behaviors: Vec<Behavio
     World { cluster, at: now(), ends: BTreeMap::new(), behaviors, used: 0, replaced }
 }
 
-/// What must hold of what is asked, whatever is answered.
+/// Checks the invariants of a step, which hold for any responses.
 fn check(view: &DrainView<'_>, history: &EvictionHistory, found: &DrainStep) {
     let mut taken: BTreeMap<&EvictionQueue, i64> = BTreeMap::new();
     for eviction in &found.send {
@@ -209,7 +210,7 @@ fn check(view: &DrainView<'_>, history: &EvictionHistory, found: &DrainStep) {
     assert_eq!(ending, found.terminating);
 }
 
-/// Sends as whoever executes it does: lanes beside each other, each one after the other until an answer ends it.
+/// Sends evictions like the engine does: queues are independent, and each is sequential until a response ends it.
 fn send(world: &mut World, history: &mut EvictionHistory, found: &DrainStep) {
     let mut queues: BTreeMap<&EvictionQueue, Vec<&Eviction>> = BTreeMap::new();
     for eviction in &found.send {
@@ -237,11 +238,11 @@ proptest! {
         let mut world = world(&pods, [first.max(1), second], behaviors);
         let (mut history, settings) = (EvictionHistory::default(), settings(""));
         for step in 0.. {
-            prop_assert!(step < MAX_STEPS, "{} pods never went", world.cluster.pods.len());
+            prop_assert!(step < MAX_STEPS, "{} pods were never evicted", world.cluster.pods.len());
             let (facts, at) = (world.cluster.facts(world.at), world.at);
             let found = with_view(&facts, &settings, at, |view| {
                 let found = next_step(view, &history, at);
-                assert_eq!(found, next_step(view, &history, at), "the same look gives the same step");
+                assert_eq!(found, next_step(view, &history, at), "the same view gives the same step");
                 check(view, &history, &found);
                 found
             });
@@ -251,7 +252,7 @@ proptest! {
             send(&mut world, &mut history, &found);
             let soon = at + SignedDuration::from_secs(1);
             let least = at + SignedDuration::from_millis(100);
-            // While pods end the cluster changes by itself; else nothing does before it is worth a look.
+            // The cluster changes by itself only while pods terminate. Otherwise nothing happens before `wake_at`.
             let most = if found.terminating > 0 || !found.send.is_empty() { soon } else { Timestamp::MAX };
             let to = found.wake_at.map_or(soon, |wake| wake.clamp(least, most));
             world.advance(to);

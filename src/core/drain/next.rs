@@ -1,4 +1,4 @@
-//! Which evictions next: pure, from one look at the node and what the API has said so far.
+//! Computes the next evictions from a view of the node and the eviction history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,37 +17,37 @@ use crate::config::Then;
 use crate::facts::Pod;
 use crate::mutant;
 
-/// Seconds after the end of its time from which a pod is called stuck.
+/// Seconds after its grace period ends at which a pod counts as stuck.
 const STUCK_SECONDS: i64 = 60;
 
-/// Evictions that one step asks for at most. Whoever sends them keeps far fewer on their way, and those of one lane one
-/// after the other.
+/// The maximum number of evictions in one step. The sender keeps far fewer in flight, and sends each queue
+/// sequentially.
 pub const MAX_EVICTIONS_PER_STEP: usize = 256;
 
-/// What is done next.
+/// The next step of a drain.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DrainStep {
-    /// Evictions to send now, those of a lane in this order, one after the other.
+    /// The evictions to send now. Those in one queue are sent sequentially in this order.
     pub send: Vec<Eviction>,
-    /// Everybody who has to go and is not gone, in the order in which they go, those of `send` too.
+    /// All pods that must still leave the node, in eviction order, including those in `send`.
     pub waiting: Vec<WaitingPod>,
-    /// How many of them are ending.
+    /// How many of them are terminating.
     pub terminating: usize,
-    /// What is worth another look.
+    /// The changes that should trigger the next step.
     pub triggers: DrainTriggers,
-    /// When to look again although nothing changed in the cluster; none: only a change helps.
+    /// When to re-evaluate even if nothing changes. `None` means that only a change can help.
     pub wake_at: Option<Timestamp>,
-    /// No eviction will ever be accepted: a right is missing, or the API server does not understand us.
+    /// Set if no eviction can succeed, because a permission is missing or the request is invalid.
     pub fatal: Option<String>,
 }
 
-/// What one pod may do before its wave and its lane are asked.
+/// Whether a pod can be evicted, before waves and queues are considered.
 enum Eligibility<'v, 'a> {
     Waiting(WaitReason),
     Eligible(&'v PodEntry<'a>, EvictionCheck),
 }
 
-/// Which evictions are sent now, who waits for what, and when to look again.
+/// Decides which evictions to send now, what the other pods wait for, and when to re-evaluate.
 #[must_use]
 pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp) -> DrainStep {
     let to_evict: Vec<&PodEntry<'_>> = view.to_evict().collect();
@@ -107,13 +107,13 @@ fn after(at: Timestamp, seconds: i64) -> Timestamp {
 
 fn wake_time(why: &WaitReason) -> Option<Timestamp> {
     match why {
-        // From then on it is called stuck.
+        // From then on the pod counts as stuck.
         WaitReason::Terminating { due, .. } => Some(after(*due, STUCK_SECONDS)),
         other => other.until(),
     }
 }
 
-/// What holds one pod, whatever the others do.
+/// Checks what blocks a pod, independently of the other pods.
 fn eligibility<'v, 'a>(
     entry: &'v PodEntry<'a>,
     view: &DrainView<'a>,
@@ -168,13 +168,13 @@ fn termination_wait(pod: &Pod, due: Timestamp, kubelet_silent: bool, now: Timest
     WaitReason::Stuck { due, finalizers: pod.finalizers.clone(), kubelet_unresponsive: kubelet_silent }
 }
 
-/// The wave whose turn it is: the first of which somebody is not merely held by a budget. Our own pod's turn comes when
-/// nobody else is left at all.
+/// Returns the first wave that has a pod not merely blocked by a budget. The wave of maint's own pod starts only when
+/// no other pod is left.
 fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> Option<Wave> {
     let mut first: Option<Wave> = None;
     let mut last_but_own: Option<Wave> = None;
     for (entry, state) in to_evict.iter().zip(states) {
-        // Those that never go hold up what comes after everything: the wave of ordinary pods is theirs.
+        // An unevictable pod blocks the waves after the one it would belong to.
         let wave = entry.wave().unwrap_or_else(|| Wave::of(entry.pod, &entry.treatment, ""));
         let held = matches!(state, Eligibility::Waiting(why) if why.is_budget());
         if !held {
@@ -191,19 +191,19 @@ fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> O
     }
 }
 
-/// What the lanes have left in this step.
+/// The remaining capacity of each queue in this step.
 struct Queues<'v, 'a> {
     view: &'v DrainView<'a>,
     history: &'v EvictionHistory,
     throttled: Option<Timestamp>,
-    /// Lanes with an eviction in this step.
+    /// Queues with an eviction in this step.
     sent: BTreeSet<EvictionQueue>,
     count: usize,
-    /// What each budget still allows.
+    /// The remaining disruptions of each budget.
     allowed: BTreeMap<EvictionQueue, i64>,
-    /// StatefulSet lanes of which a pod is ending or was accepted.
+    /// StatefulSet queues with a pod that is terminating or being evicted.
     moving_sets: BTreeSet<EvictionQueue>,
-    /// The database cluster of which a pod is ending, or goes in this step.
+    /// The database cluster with a pod that is terminating or is evicted in this step.
     moving_database: Option<String>,
 }
 
@@ -230,7 +230,7 @@ impl<'v, 'a> Queues<'v, 'a> {
         }
     }
 
-    /// An eviction of this pod, or why it waits.
+    /// Returns an eviction for this pod, or the reason why it must wait.
     fn take(&mut self, entry: &PodEntry<'_>, check: &EvictionCheck) -> Result<Eviction, WaitReason> {
         if let Some(until) = self.throttled {
             return Err(WaitReason::Throttled { until });
@@ -267,7 +267,7 @@ impl<'v, 'a> Queues<'v, 'a> {
         })
     }
 
-    /// What tells the pods that take this one's place on the node.
+    /// Returns the data that identifies this pod's replacements on the node.
     fn origin(&self, entry: &PodEntry<'_>) -> Option<PodOrigin> {
         let owner = entry.pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
         let of_it = |other: &&PodEntry<'_>| other.pod.controller.as_ref().is_some_and(|one| one.uid == owner.uid);
@@ -275,7 +275,8 @@ impl<'v, 'a> Queues<'v, 'a> {
         Some(PodOrigin { controller: owner.uid.clone(), newest })
     }
 
-    /// What is to change before the lane's next eviction, where that has to wait: its budget, or its StatefulSet.
+    /// Returns the `resourceVersion` of the queue's budget or StatefulSet, which must change before a waiting queue
+    /// continues.
     fn basis(&self, entry: &PodEntry<'_>) -> String {
         let budget = entry.budgets.first().map(|budget| &budget.metadata);
         let set = || match (&entry.queue, self.view.workloads.stateful_set(entry.pod)) {
@@ -285,7 +286,8 @@ impl<'v, 'a> Queues<'v, 'a> {
         budget.or_else(set).map_or_else(String::new, |metadata| metadata.resource_version.clone())
     }
 
-    /// Takes one of what the budget allows. What was accepted since it was read, or is on its way, may not be in that yet.
+    /// Uses one of the budget's disruptions. The budget might not yet reflect evictions that are in flight or were
+    /// accepted since it was read.
     fn spend(&mut self, entry: &PodEntry<'_>) -> Result<(), WaitReason> {
         let Some(budget) = entry.budgets.first() else { return Ok(()) };
         let since = self.view.budgets_at.unwrap_or(Timestamp::MIN);
@@ -298,7 +300,8 @@ impl<'v, 'a> Queues<'v, 'a> {
         Ok(())
     }
 
-    /// Without a budget one pod of a StatefulSet goes at a time, and the next one once all that are not here are Ready.
+    /// Without a budget, a StatefulSet's pods are evicted one at a time, each once all of its pods on other nodes are
+    /// Ready.
     fn check_stateful_set(&self, entry: &PodEntry<'_>) -> Result<(), WaitReason> {
         if entry.treatment.force || !matches!(entry.queue, EvictionQueue::StatefulSet(_)) {
             return Ok(());
@@ -306,13 +309,13 @@ impl<'v, 'a> Queues<'v, 'a> {
         let name = entry.pod.controller.as_ref().map(|owner| owner.name.clone()).unwrap_or_default();
         let wait = |why: String| Err(WaitReason::StatefulSet { name: name.clone(), why });
         if self.moving_sets.contains(&entry.queue) || self.sent.contains(&entry.queue) {
-            return wait("another pod of it goes first".to_owned());
+            return wait("another of its pods is evicted first".to_owned());
         }
         match self.view.workloads.stateful_set(entry.pod) {
             StatefulSetLookup::Unknown => wait("it could not be read".to_owned()),
-            // Nothing of it will become Ready.
+            // None of its pods will become Ready.
             StatefulSetLookup::Deleted => Ok(()),
-            // The status is that of before our last eviction: its pod counts there as Ready still.
+            // The status predates the last eviction, so it still counts that pod as Ready.
             StatefulSetLookup::Found(set)
                 if self.history.is_unchanged_since_eviction(&entry.queue, &set.metadata.resource_version) =>
             {
@@ -325,7 +328,7 @@ impl<'v, 'a> Queues<'v, 'a> {
                 let healthy = set.ready_replicas.min(set.non_terminating_replicas);
                 let (expected, found) = (set.replicas - count, healthy - ready);
                 if let Some(node) = self.view.earlier_drain.as_ref().filter(|_| expected > 0) {
-                    return wait(format!("{node} is drained too, and its pods go first"));
+                    return wait(format!("{node} is also being drained, and its pods are evicted first"));
                 }
                 if found >= expected {
                     return Ok(());

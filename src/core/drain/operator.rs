@@ -1,18 +1,19 @@
-//! Operators that make budgets for their own pods and lift them when they have moved what the pod held. Such a budget is
-//! waited for: that it allows nothing now does not mean that it never will.
+//! Operators that create PodDisruptionBudgets for their pods and relax them after moving the pod's work elsewhere.
+//!
+//! The drain waits for such a budget instead of treating it as permanent.
 
 use crate::facts::{OwnerReference, Pod, PodDisruptionBudget};
 
 crate::api::names! {
-    /// An operator that lifts its budgets by itself.
+    /// An operator that relaxes its budgets automatically.
     Operator, "operator", {
         /// CloudNativePG: moves the primary when the node is cordoned.
         CloudNativePg = "CloudNativePG",
-        /// Longhorn: lifts the budget of an instance manager when no volume needs it any more.
+        /// Longhorn: removes an instance manager's budget when no volume needs it.
         Longhorn = "Longhorn",
-        /// KubeVirt: moves a virtual machine, then its pod ends.
+        /// KubeVirt: migrates the virtual machine, after which its pod terminates.
         KubeVirt = "KubeVirt",
-        /// Rook: lets one failure domain of Ceph go at a time.
+        /// Rook: allows disruptions in one Ceph failure domain at a time.
         Rook = "Rook",
         /// Strimzi: its drain cleaner moves Kafka's pods.
         Strimzi = "Strimzi",
@@ -20,7 +21,7 @@ crate::api::names! {
 }
 
 impl Operator {
-    /// API groups of the kinds that own its objects, and the prefixes of its labels.
+    /// Returns the API groups of the operator's owner kinds, and its label prefixes.
     const fn identifiers(self) -> (&'static [&'static str], &'static [&'static str]) {
         match self {
             Self::CloudNativePg => (&["postgresql.cnpg.io"], &["cnpg.io/"]),
@@ -37,7 +38,7 @@ impl Operator {
             || keys.any(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
     }
 
-    /// Whose budget it is: by its owners, its labels, or the labels that it selects by (Longhorn's has no owner).
+    /// Identifies a budget's operator by its owners, labels or selector. Longhorn's budgets have no owner.
     #[must_use]
     pub fn of_budget(budget: &PodDisruptionBudget) -> Option<Self> {
         let owners: Vec<&OwnerReference> = budget.owners.iter().collect();
@@ -48,29 +49,29 @@ impl Operator {
         Self::ALL.iter().copied().find(|one| one.matches(&owners, keys.iter().copied()))
     }
 
-    /// Whose pod it is.
+    /// Identifies a pod's operator.
     #[must_use]
     pub fn of_pod(pod: &Pod) -> Option<Self> {
         let owners: Vec<&OwnerReference> = pod.controller.iter().collect();
         Self::ALL.iter().copied().find(|one| one.matches(&owners, pod.metadata.labels.keys()))
     }
 
-    /// What to do where it does not lift its budget.
+    /// Returns what to do if the operator does not relax its budget.
     #[must_use]
     pub const fn advice(self) -> &'static str {
         match self {
             Self::CloudNativePg => {
-                "the operator moves the primary to another node once this one is cordoned; a cluster of one instance never \
-                 goes: set nodeMaintenanceWindow inProgress with reusePVC, or enablePDB: false"
+                "the operator moves the primary after the cordon; for a single-instance cluster, set \
+                 nodeMaintenanceWindow inProgress with reusePVC, or enablePDB: false"
             }
             Self::Longhorn => {
-                "Longhorn lifts it when no volume needs this node any more; see its setting node-drain-policy where a volume \
-                 has its last copy here"
+                "Longhorn removes the budget when no volume needs this node; if a volume's last replica is \
+                 here, see Longhorn's node-drain-policy setting"
             }
-            Self::KubeVirt => "KubeVirt moves the virtual machine first; one that cannot live-migrate must be stopped",
-            Self::Rook => "Rook lets one failure domain go at a time: Ceph must be whole elsewhere",
+            Self::KubeVirt => "KubeVirt migrates the virtual machine first; stop it if it cannot live-migrate",
+            Self::Rook => "Rook allows disruptions in one failure domain at a time; Ceph must be healthy in the others",
             Self::Strimzi => {
-                "Strimzi's drain cleaner restarts the pod by the operator; without it set maxUnavailable: 1"
+                "Strimzi's Drain Cleaner has the operator restart the pod; without it, set maxUnavailable: 1"
             }
         }
     }
@@ -82,7 +83,7 @@ pub(super) fn database_cluster(pod: &Pod) -> Option<String> {
     Some(format!("{}/{name}", pod.metadata.namespace))
 }
 
-/// It holds the primary of a CloudNativePG cluster (`role` before 1.19).
+/// Whether the pod is a CloudNativePG primary. Versions before 1.19 use the label `role`.
 pub(super) fn is_primary(pod: &Pod) -> bool {
     let role = ["cnpg.io/instanceRole", "role"].iter().find_map(|key| pod.metadata.labels.get(*key));
     database_cluster(pod).is_some() && role.is_some_and(|role| role == "primary")
@@ -124,7 +125,7 @@ mod tests {
                 Some(Operator::Rook),
             ),
             ("Strimzi", json!({"labels": {"strimzi.io/cluster": "k"}}), json!({"x": "y"}), Some(Operator::Strimzi)),
-            ("nobody", json!({"labels": {"app.kubernetes.io/managed-by": "Helm"}}), json!({"app": "web"}), None),
+            ("no operator", json!({"labels": {"app.kubernetes.io/managed-by": "Helm"}}), json!({"app": "web"}), None),
         ];
         for (row, metadata, labels, expected) in rows {
             let found = budget("web", json!({"metadata": metadata, "spec": {"selector": {"matchLabels": labels}}}));

@@ -1,8 +1,6 @@
-//! The whole preview of one node's drain: what goes when, what stays, what never goes, and what else to know.
+//! The preview of a node's drain: eviction waves, pods that stay or cannot be evicted, budgets and warnings.
 
 mod text;
-
-pub use text::length;
 
 use std::collections::BTreeMap;
 
@@ -16,60 +14,60 @@ use super::warnings::{self, Warning, grace_of};
 use super::waves::Wave;
 use crate::api::Reason;
 
-/// Seconds that a pod is taken to need until it is Ready elsewhere: pulling and starting is not known before.
+/// The assumed time in seconds for a replacement pod to become Ready. The real time is not known in advance.
 const STARTUP_SECONDS: i64 = 30;
 
 /// The preview of one node's drain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DrainPlan {
-    /// The node.
+    /// Name of the node.
     pub node: String,
-    /// What goes, in the order of the waves.
+    /// The pods to evict, in wave order.
     pub waves: Vec<PlannedWave>,
-    /// What stays.
+    /// The pods that stay on the node.
     pub stays: Vec<StayingPod>,
-    /// What would have to go and never does: with one of them the drain cannot end.
+    /// The pods that cannot be evicted. Any of them prevents the drain from finishing.
     pub never: Vec<UnevictablePod>,
-    /// The budgets that cover pods here, worst first.
+    /// The budgets that cover pods on the node, worst first.
     pub budgets: Vec<BudgetSummary>,
-    /// Why the budgets of some pods are not known.
+    /// Why the budgets of some pods are unknown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
-    /// What else to know.
+    /// Warnings that do not block the drain.
     pub warnings: Vec<Warning>,
-    /// Seconds that it will take, where nothing blocks it; none where a budget allows none now, or something never goes.
+    /// The estimated duration in seconds, or `None` if a budget or an unevictable pod blocks the drain.
     pub estimate_seconds: Option<i64>,
-    /// Seconds after which it is given up.
+    /// The drain timeout in seconds.
     pub deadline_seconds: i64,
 }
 
-/// One wave.
+/// One wave of evictions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedWave {
-    /// Which.
+    /// The wave's position in the order.
     pub wave: Wave,
-    /// Its pods in the order in which they are asked.
+    /// The wave's pods in eviction order.
     pub pods: Vec<PlannedPod>,
-    /// Seconds that it will take.
+    /// The estimated duration in seconds.
     pub estimate_seconds: i64,
 }
 
-/// A pod that goes.
+/// A pod that will be evicted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedPod {
-    /// Its namespace.
+    /// Namespace of the pod.
     pub namespace: String,
-    /// Its name.
+    /// Name of the pod.
     pub name: String,
-    /// Seconds that it has to end.
+    /// The grace period in seconds.
     pub grace_seconds: i64,
-    /// The budget that has a say in it.
+    /// The budget that governs the eviction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub budget: Option<String>,
-    /// Why it could not go right now.
+    /// Why the pod cannot be evicted right now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
 }
@@ -78,32 +76,32 @@ pub struct PlannedPod {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StayingPod {
-    /// Its namespace.
+    /// Namespace of the pod.
     pub namespace: String,
-    /// Its name.
+    /// Name of the pod.
     pub name: String,
-    /// Why.
+    /// Why the pod stays.
     pub why: String,
 }
 
-/// A pod that never goes.
+/// A pod that cannot be evicted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UnevictablePod {
-    /// Its namespace.
+    /// Namespace of the pod.
     pub namespace: String,
-    /// Its name.
+    /// Name of the pod.
     pub name: String,
-    /// Why, as a gate names it.
+    /// The corresponding gate reason.
     pub reason: Reason,
-    /// Why, as a sentence about it.
+    /// An explanation that follows the pod's name.
     pub why: String,
-    /// What helps.
+    /// The remedy.
     pub remedy: String,
 }
 
 impl DrainPlan {
-    /// The preview, from one look at the node.
+    /// Builds the preview from a view of the node.
     #[must_use]
     pub fn of(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
         let budgets = budgets::summaries(view);
@@ -136,19 +134,19 @@ impl DrainPlan {
         }
     }
 
-    /// How many pods go.
+    /// Returns the number of pods to evict.
     #[must_use]
     pub fn planned(&self) -> usize {
         self.waves.iter().map(|wave| wave.pods.len()).sum()
     }
 
-    /// Budgets with this verdict.
+    /// Returns the budgets with this verdict.
     pub fn budgets_with(&self, verdict: BudgetVerdict) -> impl Iterator<Item = &BudgetSummary> {
         self.budgets.iter().filter(move |one| one.verdict == verdict)
     }
 }
 
-/// Why a pod never goes, its budgets included.
+/// Returns why a pod cannot be evicted, taking its budgets into account.
 fn unevictable(entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<UnevictablePod> {
     let metadata = &entry.pod.metadata;
     let (why, advice) = match (&entry.disposition, check_eviction(entry)) {
@@ -162,7 +160,7 @@ fn unevictable(entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<Unevic
                     && (one.namespace.as_str(), one.name.as_str())
                         == (budget.metadata.namespace.as_str(), budget.metadata.name.as_str())
             })?;
-            let why = format!("is kept by budget {}: {}", budget.metadata.full_name(), summary.why);
+            let why = format!("is blocked by budget {}: {}", budget.metadata.full_name(), summary.why);
             (UnevictableReason::Budget(why), Some(summary.advice.clone()))
         }
         _ => return None,
@@ -209,8 +207,8 @@ fn planned(entry: &PodEntry<'_>) -> PlannedPod {
     }
 }
 
-/// A wave takes as long as its slowest lane: each round of one waits for its pods to end and to be Ready elsewhere,
-/// the last one only for their end.
+/// A wave takes as long as its slowest queue. Each round waits for its pods to terminate and their replacements to be
+/// Ready. The last round waits only for termination.
 fn estimate(entries: &[&PodEntry<'_>]) -> i64 {
     let mut queues: BTreeMap<&EvictionQueue, (i64, i64, i64)> = BTreeMap::new();
     for entry in entries {

@@ -1,15 +1,15 @@
-//! What the configuration, a label or an annotation says about a pod.
+//! Resolves how a pod is drained, from the configured rules and the pod's label and annotation.
 
 use crate::api::names;
 use crate::config::{DrainRule, DrainSettings, Then};
 use crate::facts::Pod;
 
-/// Who said what is done with a pod.
+/// Where a pod's treatment comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TreatmentSource {
-    /// Nobody: it is as any pod.
+    /// No rule or label applies.
     Default,
-    /// A rule of the configuration, by its name.
+    /// The drain rule with this name.
     Rule(String),
     /// The pod's own label `cluster.x-k8s.io/drain`.
     Label,
@@ -18,7 +18,7 @@ pub enum TreatmentSource {
 impl std::fmt::Display for TreatmentSource {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Default => f.write_str("nobody"),
+            Self::Default => f.write_str("default"),
             Self::Rule(name) => write!(f, "rule {name}"),
             Self::Label => write!(f, "label {}", names::LABEL_DRAIN),
         }
@@ -28,20 +28,20 @@ impl std::fmt::Display for TreatmentSource {
 /// How one pod is treated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Treatment {
-    /// Whether it is evicted.
+    /// Whether the pod is evicted, skipped or waited for.
     pub then: Then,
-    /// Who said so.
+    /// Where `then` comes from.
     pub source: TreatmentSource,
-    /// Lower ones go first.
+    /// Lower values are evicted first.
     pub order: i32,
-    /// Seconds to end in, where the configuration says.
+    /// The grace period in seconds, if a rule sets one.
     pub grace_seconds: Option<i64>,
-    /// It goes although nothing would bring it back, by a rule or its annotation `maint.dev/evict`.
+    /// Evict the pod even without a controller. Set by a rule or by the annotation `maint.dev/evict`.
     pub force: bool,
 }
 
 impl Treatment {
-    /// How the pod is treated: by the first rule that selects it; its label counts more than the rule's `then`.
+    /// Applies the first rule that selects the pod. The pod's label takes precedence over the rule's `then`.
     #[must_use]
     pub fn of(pod: &Pod, settings: &DrainSettings) -> Self {
         let rule = settings.rules.iter().find(|rule| selects(rule, pod));
@@ -67,7 +67,7 @@ fn selects(rule: &DrainRule, pod: &Pod) -> bool {
         && rule.pods.selector().matches(&pod.metadata.labels)
 }
 
-/// Cluster API's two words, in any case; another value says nothing (its own reading).
+/// Parses the label like Cluster API does: case-insensitively, ignoring unknown values.
 fn parse_drain_label(value: &str) -> Option<Then> {
     if value.eq_ignore_ascii_case("skip") {
         Some(Then::Skip)
@@ -92,7 +92,7 @@ mod tests {
              [[drain.rules]]\nname = \"last\"\npods = \"app in (build,store)\"\norder = 9\ngrace_seconds = 5\nforce = true\n",
         );
         let rows = [
-            ("none", json!({"app": "web"}), "evict nobody 0 None false"),
+            ("none", json!({"app": "web"}), "evict default 0 None false"),
             ("first", json!({"app": "build"}), "wait-for-completion rule builds 0 None false"),
             ("second", json!({"app": "store"}), "evict rule last 9 Some(5) true"),
             (
@@ -105,7 +105,7 @@ mod tests {
                 json!({"app": "store", "cluster.x-k8s.io/drain": "Wait-Completed"}),
                 "wait-for-completion label cluster.x-k8s.io/drain 9 Some(5) true",
             ),
-            ("another label", json!({"cluster.x-k8s.io/drain": "later"}), "evict nobody 0 None false"),
+            ("another label", json!({"cluster.x-k8s.io/drain": "later"}), "evict default 0 None false"),
         ];
         for (row, labels, expected) in rows {
             let found = Treatment::of(&pod("web-0", json!({"metadata": {"labels": labels}})), &settings.drain);

@@ -1,4 +1,4 @@
-//! Pods, budgets and looks at a node for the tests of this folder.
+//! Pod, budget and cluster fixtures for the drain tests.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use crate::facts::{
 };
 use crate::jiff::Timestamp;
 
-/// Now.
+/// The current time in tests.
 pub(super) const TIME: &str = "2026-11-30T01:00:00Z";
 /// The node that is drained.
 pub(super) const NODE: &str = "n1";
@@ -23,7 +23,7 @@ pub(super) fn settings(text: &str) -> Settings {
     Settings::parse(text, "f").unwrap_or_else(|errors| panic!("{errors}"))
 }
 
-/// `over` laid on `document`, objects member by member.
+/// Merges `over` into `document`, recursing into objects.
 pub(super) fn merge(document: &mut Value, over: Value) {
     match (document, over) {
         (Value::Object(into), Value::Object(from)) => {
@@ -56,7 +56,7 @@ pub(super) fn pod(name: &str, over: Value) -> Pod {
     decode(&pod_document(name, over))
 }
 
-/// One of a StatefulSet.
+/// A pod of a StatefulSet.
 pub(super) fn stateful_pod(set: &str, ordinal: usize) -> Value {
     pod_document(
         &format!("{set}-{ordinal}"),
@@ -65,14 +65,14 @@ pub(super) fn stateful_pod(set: &str, ordinal: usize) -> Value {
     )
 }
 
-/// One without a controller.
+/// A pod without a controller.
 pub(super) fn bare(name: &str, over: Value) -> Pod {
     let mut document = pod_document(name, json!({"metadata": {"ownerReferences": []}}));
     merge(&mut document, over);
     decode(&document)
 }
 
-/// A budget of namespace `shop` for `app=web` that allows one of three.
+/// A budget in namespace `shop` for `app=web` that allows one disruption among three pods.
 pub(super) fn budget_document(name: &str, over: Value) -> Value {
     let mut document = json!({
         "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-budget-{name}"), "generation": 1, "resourceVersion": "1"},
@@ -87,7 +87,7 @@ pub(super) fn budget(name: &str, over: Value) -> PodDisruptionBudget {
     decode(&budget_document(name, over))
 }
 
-/// A budget's status in short.
+/// A budget's status.
 pub(super) fn status(allowed: i64, healthy: i64, desired: i64, expected: i64) -> Value {
     json!({"status": {"disruptionsAllowed": allowed, "currentHealthy": healthy, "desiredHealthy": desired, "expectedPods": expected}})
 }
@@ -132,7 +132,7 @@ pub(super) fn workload(name: &str, replicas: i64, ready: i64) -> Value {
         "spec": {"replicas": replicas}, "status": {"readyReplicas": ready, "currentReplicas": replicas}})
 }
 
-/// Asks a question of a look at the node.
+/// Builds a view of the node and passes it to a closure.
 pub(super) fn with_view<T>(
     facts: &Facts,
     settings: &Settings,

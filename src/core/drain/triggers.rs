@@ -1,4 +1,4 @@
-//! What in the cluster makes another look at a drain worth its requests.
+//! The cluster changes that make it worth re-evaluating a drain.
 
 use std::collections::BTreeSet;
 
@@ -7,40 +7,37 @@ use super::operator::database_cluster;
 use super::view::PodEntry;
 use super::wait::WaitReason;
 
-/// What a drain waits for. Whatever else is expected on the node or of budgets changes nothing about who goes next.
+/// What a drain is waiting for. Other changes to pods or budgets cannot affect the next eviction.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is a question of its own, and any of them may be true together"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct DrainTriggers {
-    /// Budgets that hold a pod, by `namespace/name`.
+    /// Budgets that block a pod, as `namespace/name`.
     pub budgets: BTreeSet<String>,
-    /// A pod waits for a budget of which the name is not known: any of them may be it.
+    /// A pod is waiting for an unidentified budget, so any budget change is relevant.
     pub any_budget: bool,
-    /// Pods on their way out, by uid.
+    /// UIDs of the pods that are being evicted or are terminating.
     pub leaving: BTreeSet<String>,
-    /// Some of them, by uid: when all of one group are gone, somebody else's turn may have come.
+    /// Subsets of `leaving`. When all pods of a group are gone, other pods might become evictable.
     pub groups: Vec<BTreeSet<String>>,
-    /// Nobody waits but for those that are on their way out: when all of them are gone, the node is drained.
+    /// All remaining pods are in `leaving`, so the node is drained once they are gone.
     pub all_leaving: bool,
-    /// More evictions follow as soon as those of this step are answered.
+    /// More evictions follow as soon as this step's evictions have responses.
     pub more: bool,
-    /// A pod of a StatefulSet has to go: the set's status is asked before it does, as its budget may be taken away.
+    /// A StatefulSet pod must be evicted. The StatefulSet's status is read first, because its budget could be removed.
     pub stateful_sets: bool,
 }
 
 impl DrainTriggers {
-    /// Whether a pod waits for the replacement of another: for a budget to allow one more, or for its StatefulSet.
+    /// Whether a pod is waiting for another pod's replacement, because of a budget or its StatefulSet.
     #[must_use]
     pub fn awaits_replacements(&self) -> bool {
         self.any_budget || self.stateful_sets || !self.budgets.is_empty()
     }
 
-    /// Of these pods, and why each is still there.
+    /// Derives the triggers from the remaining pods and their wait reasons.
     pub(super) fn of(waiting: &[(&PodEntry<'_>, &WaitReason)]) -> Self {
         let mut triggers = Self { all_leaving: true, ..Self::default() };
-        // The wave whose turn it is; once its pods are gone, the next one's may have come.
+        // The current wave. The next one can start once its pods are gone.
         let mut current_wave = None;
         for (entry, why) in waiting {
             let of_a_set = entry.pod.controller.as_ref().is_some_and(|owner| owner.kind == "StatefulSet");
@@ -93,7 +90,7 @@ mod tests {
         pod
     }
 
-    /// Budgets, then groups of pods, then the rest that is so, in words.
+    /// Formats the budgets, then the groups of pods, then the flags.
     fn describe(triggers: &DrainTriggers) -> String {
         let names =
             |uids: &BTreeSet<String>| uids.iter().map(|uid| uid.replace("uid-", "")).collect::<Vec<_>>().join("+");
@@ -102,7 +99,7 @@ mod tests {
         parts.extend(triggers.groups.iter().map(names));
         let flags = [
             (triggers.any_budget, "any budget"),
-            (triggers.all_leaving, "nobody else"),
+            (triggers.all_leaving, "all leaving"),
             (triggers.more, "more"),
             (triggers.stateful_sets, "sets"),
         ];
@@ -123,13 +120,13 @@ mod tests {
         let none = || budget_document("web", status(0, 2, 2, 3));
         let sets = vec![workload("db", 2, 2)];
         let rows: Vec<(&str, Vec<Value>, Vec<Value>, &str)> = vec![
-            ("all go: until all are gone", vec![web("a"), ending(web("b"))], vec![], "of a+b; nobody else"),
+            ("all pods are leaving", vec![web("a"), ending(web("b"))], vec![], "of a+b; all leaving"),
             ("the rest waits for its budget alone", vec![web("a"), web("b")], vec![allows()], "shop/web; of a"),
             ("all wait for it", vec![web("a"), web("b")], vec![none()], "shop/web; of "),
             ("two budgets", vec![web("a")], vec![allows(), budget_document("x", json!({}))], "shop/web; shop/x; of "),
             ("a later wave", vec![web("a"), web("b"), critical()], vec![], "of a+b; a+b"),
             ("held by a budget, the later wave goes", vec![web("a"), critical()], vec![none()], "shop/web; of dns"),
-            ("one that never goes", vec![web("a"), bare()], vec![], "of a"),
+            ("an unevictable pod", vec![web("a"), bare()], vec![], "of a"),
             (
                 "a StatefulSet",
                 vec![stateful_pod("db", 0), stateful_pod("db", 1), web("a")],
@@ -140,7 +137,7 @@ mod tests {
                 "a StatefulSet under a budget",
                 vec![stateful_pod("db", 0)],
                 vec![budget_document("db", json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}}))],
-                "of db-0; nobody else; sets",
+                "of db-0; all leaving; sets",
             ),
             ("databases", vec![database("x", "x"), database("y", "y")], vec![], "of x; x"),
         ];
@@ -156,6 +153,6 @@ mod tests {
         let found = with_view(&cluster.facts(now()), &settings(""), now(), |view| {
             next_step(view, &EvictionHistory::default(), now())
         });
-        assert!(found.triggers.more && !found.triggers.all_leaving, "more than a step asks for");
+        assert!(found.triggers.more && !found.triggers.all_leaving, "more pods than fit in one step");
     }
 }

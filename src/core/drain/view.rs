@@ -1,4 +1,4 @@
-//! One look at a node: every pod of it, with what becomes of it.
+//! A snapshot of a node's pods, each classified for the drain.
 
 use std::collections::BTreeMap;
 
@@ -15,61 +15,61 @@ use crate::facts::{
     Facts, Item, Listed, Node, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet, TriState,
 };
 
-/// What is asked about.
+/// The parameters of a [`DrainView`].
 #[derive(Debug, Clone, Copy)]
 pub struct DrainInput<'a> {
-    /// The node.
+    /// Name of the node.
     pub node: &'a str,
     /// The settings.
     pub settings: &'a Settings,
-    /// Who makes the node go down; none where that is not decided. kured drains by itself.
+    /// What performs the reboot, if decided. kured runs its own drain.
     pub action: Option<Action>,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// One look at a node.
+/// A snapshot of a node's pods, each classified for the drain.
 #[derive(Debug, Clone)]
 pub struct DrainView<'a> {
-    /// The node.
+    /// Name of the node.
     pub node: &'a str,
-    /// Its pods in the order in which they go.
+    /// The node's pods in eviction order.
     pub entries: Vec<PodEntry<'a>>,
-    /// When the pods were asked for.
+    /// When the pods were listed.
     pub pods_at: Timestamp,
-    /// When the budgets were asked for; none where they are not known.
+    /// When the budgets were listed, or `None` if they are unknown.
     pub budgets_at: Option<Timestamp>,
-    /// Its kubelet is known to be silent: condition Ready is not True.
+    /// The node's Ready condition is known not to be True.
     pub kubelet_unresponsive: bool,
-    /// The node of another run whose drain began before: of a StatefulSet without a budget its pods go first, since the
-    /// set's status does not show at once that one of them goes.
+    /// Another node whose drain started earlier. For a StatefulSet without a budget, that node's pods are evicted
+    /// first, because the StatefulSet's status does not reflect an eviction immediately.
     pub earlier_drain: Option<String>,
     pub(super) workloads: Workloads<'a>,
-    /// Pods that no node was found for, of any controller; none where that is not known.
+    /// Unschedulable pods of any controller. Empty if unknown.
     unscheduled: Vec<&'a Pod>,
 }
 
-/// One pod and what becomes of it.
+/// A pod and how the drain treats it.
 #[derive(Debug, Clone)]
 pub struct PodEntry<'a> {
     /// The pod.
     pub pod: &'a Pod,
-    /// What becomes of it, its budgets apart.
+    /// What happens to the pod, without considering budgets.
     pub disposition: Disposition,
-    /// What was said about it.
+    /// The rules and labels that apply to the pod.
     pub treatment: Treatment,
-    /// The budgets that cover it.
+    /// The budgets that cover the pod.
     pub budgets: Vec<&'a PodDisruptionBudget>,
-    /// Why that is not all that is to be known of its budgets.
+    /// Why `budgets` might be incomplete.
     pub budgets_unknown: Option<String>,
-    /// What its eviction competes for.
+    /// The queue of the pod's eviction.
     pub queue: EvictionQueue,
-    /// Whose pod it is.
+    /// The operator that manages the pod.
     pub operator: Option<Operator>,
 }
 
 impl PodEntry<'_> {
-    /// The wave in which it goes; none where it does not go by itself.
+    /// Returns the pod's wave, or `None` if the pod is not evicted.
     pub(super) const fn wave(&self) -> Option<Wave> {
         match self.disposition {
             Disposition::Evict(wave) => Some(wave),
@@ -78,33 +78,36 @@ impl PodEntry<'_> {
     }
 }
 
-/// What is known of StatefulSets and ReplicaSets.
+/// The known StatefulSets and ReplicaSets.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Workloads<'a> {
-    /// By uid; none where they are not known.
+    /// By UID. `None` if unknown.
     stateful_sets: Option<BTreeMap<&'a str, &'a StatefulSet>>,
     replica_sets: Option<BTreeMap<&'a str, &'a ReplicaSet>>,
 }
 
-/// What is known of the StatefulSet of a pod.
+/// The result of looking up a pod's StatefulSet.
 pub(super) enum StatefulSetLookup<'a> {
-    /// They could not be read.
+    /// StatefulSets could not be read.
     Unknown,
-    /// It is not there any more.
+    /// The StatefulSet no longer exists.
     Deleted,
-    /// Here it is.
     Found(&'a StatefulSet),
 }
 
-/// A list that was read and is not too old, and when it was asked for.
+/// Returns a list and its observation time, if it was read successfully and is not stale.
 fn current<T>(listed: &Listed<T>, now: Timestamp, max_age_seconds: i64) -> Result<(&Vec<Item<T>>, Timestamp), String> {
     match listed {
         Observation::Known { value, at } => {
             let age = now.duration_since(*at).as_secs();
-            if age <= max_age_seconds { Ok((value, *at)) } else { Err(format!("the last answer is {age} s old")) }
+            if age <= max_age_seconds {
+                Ok((value, *at))
+            } else {
+                Err(format!("the last response is {} old", crate::text::duration(age)))
+            }
         }
-        Observation::NotAsked => Err("nobody asked".to_owned()),
-        Observation::Absent { .. } => Err("the API does not have them".to_owned()),
+        Observation::NotAsked => Err("not requested".to_owned()),
+        Observation::Absent { .. } => Err("the API server does not serve this kind".to_owned()),
         Observation::Failed { detail, .. } => Err(detail.clone()),
     }
 }
@@ -136,14 +139,14 @@ impl<'a> Workloads<'a> {
     /// The StatefulSet of a pod.
     pub(super) fn stateful_set(&self, pod: &Pod) -> StatefulSetLookup<'a> {
         let Some(sets) = &self.stateful_sets else { return StatefulSetLookup::Unknown };
-        // OpenKruise and others have StatefulSets of their own, which were not asked for.
+        // StatefulSets of other API groups, such as OpenKruise's, are not listed.
         let built_in = pod.controller.as_ref().filter(|owner| owner.group() == "apps");
         let Some(owner) = built_in else { return StatefulSetLookup::Unknown };
         let found = sets.get(owner.uid.as_str()).copied();
         found.map_or(StatefulSetLookup::Deleted, StatefulSetLookup::Found)
     }
 
-    /// How many pods its controller wants, where that is known.
+    /// Returns the desired replica count of the pod's controller, if known.
     pub(super) fn replicas(&self, pod: &Pod) -> Option<i64> {
         let owner = pod.controller.as_ref().filter(|owner| owner.group() == "apps")?;
         match owner.kind.as_str() {
@@ -157,7 +160,7 @@ impl<'a> Workloads<'a> {
 /// The budgets of the cluster.
 struct Budgets<'a> {
     good: Vec<&'a PodDisruptionBudget>,
-    /// Namespaces with a budget that could not be understood, and what is wrong with it.
+    /// Namespaces with a malformed budget, and the problem.
     malformed: BTreeMap<String, String>,
     unknown: Option<String>,
     at: Option<Timestamp>,
@@ -168,7 +171,7 @@ impl<'a> Budgets<'a> {
         let listed = &facts.pod_disruption_budgets;
         let mut budgets = Self { good: Vec::new(), malformed: BTreeMap::new(), unknown: None, at: None };
         match current(listed, now, PodDisruptionBudget::SPEC.max_age_seconds) {
-            Err(why) => budgets.unknown = Some(format!("PodDisruptionBudgets could not be read: {why}")),
+            Err(why) => budgets.unknown = Some(format!("cannot read PodDisruptionBudgets: {why}")),
             Ok((items, at)) => {
                 budgets.at = Some(at);
                 for item in items {
@@ -197,7 +200,7 @@ impl<'a> Budgets<'a> {
     }
 }
 
-/// What an eviction competes for. Names stand in where a dump has no uids.
+/// Returns the queue for a pod's eviction. Names replace UIDs if a dump has none.
 fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
     let or_name = |uid: &str, namespace: &str, name: &str| {
         if uid.is_empty() { format!("{namespace}/{name}") } else { uid.to_owned() }
@@ -215,14 +218,14 @@ fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
 }
 
 impl<'a> DrainView<'a> {
-    /// Looks at a node's pods. Those of `leave_out` are none of the drain's business.
+    /// Classifies a node's pods, ignoring those that match `leave_out`.
     ///
     /// # Errors
-    /// If the pods could not be read, or one of them could not be understood: then nothing is decided.
+    /// If the pods could not be read, or one of them is malformed.
     pub fn of(facts: &'a Facts, input: &DrainInput<'a>, leave_out: impl Fn(&Pod) -> bool) -> Result<Self, String> {
         let now = input.now;
         let (items, pods_at) = current(&facts.target_pods, now, Pod::ON_TARGET.max_age_seconds)
-            .map_err(|why| format!("the node's pods could not be read: {why}"))?;
+            .map_err(|why| format!("cannot read the node's pods: {why}"))?;
         let budgets = Budgets::of(facts, now);
         let daemon_sets = DaemonSets::of(&facts.daemon_sets);
         let by_kured = input.action == Some(Action::Kured);
@@ -246,7 +249,7 @@ impl<'a> DrainView<'a> {
         let kubelet_unresponsive = facts.nodes.good().find(|node| node.metadata.name == input.node).is_some_and(silent);
         let workloads = Workloads::of(facts, now);
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
-            // It explains and decides nothing: what is held is held without it too.
+            // Unscheduled pods only improve messages. They affect no decision.
             |_| Vec::new(),
             |_| facts.unscheduled_pods.good().filter(|pod| pod.unschedulable().is_some()).collect(),
         );
@@ -263,7 +266,7 @@ impl<'a> DrainView<'a> {
         })
     }
 
-    /// A pod of the same controller that the scheduler finds no node for, and why, by name the first.
+    /// Returns the name and scheduler message of the first unschedulable pod, by name, with the same controller.
     pub(super) fn unschedulable_sibling(&self, pod: &Pod) -> Option<(&'a str, &'a str)> {
         let owner = pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
         let of_it = |one: &&&'a Pod| one.controller.as_ref().is_some_and(|other| other.uid == owner.uid);
@@ -271,13 +274,13 @@ impl<'a> DrainView<'a> {
         Some((first.metadata.name.as_str(), first.unschedulable()?))
     }
 
-    /// The pods that have to leave, also those that never will, in the order in which they go.
+    /// Returns the pods that must leave the node, including unevictable ones, in eviction order.
     pub fn to_evict(&self) -> impl Iterator<Item = &PodEntry<'a>> {
         self.entries.iter().filter(|entry| !matches!(entry.disposition, Disposition::Stays(_)))
     }
 }
 
-/// The order in which pods go: by wave, within it by ascending priority, then by name.
+/// Pods are evicted by wave, then by ascending priority, then by name.
 fn sort_key<'e>(entry: &'e PodEntry<'_>) -> (Option<Wave>, i64, &'e str, &'e str) {
     (entry.wave(), entry.pod.priority, &entry.pod.metadata.namespace, &entry.pod.metadata.name)
 }

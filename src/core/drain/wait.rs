@@ -1,4 +1,5 @@
-//! Why a pod is still there, in words that stay the same while it waits for the same thing.
+//! Why a pod is still on the node. Each reason has a summary that stays the same while the pod waits for the same
+//! thing.
 
 use jiff::Timestamp;
 
@@ -6,20 +7,20 @@ use super::budgets::Refusal;
 use super::classify::UnevictableReason;
 use super::waves::Wave;
 
-/// A pod that has to go and is not gone.
+/// A pod that must leave the node and is still there.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WaitingPod {
-    /// Its namespace.
+    /// Namespace of the pod.
     pub namespace: String,
-    /// Its name.
+    /// Name of the pod.
     pub name: String,
-    /// Its uid.
+    /// UID of the pod.
     pub uid: String,
-    /// Why.
+    /// What the pod is waiting for.
     pub why: WaitReason,
 }
 
-/// What holds a pod until a replacement has a node.
+/// What blocks a pod until a replacement is scheduled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BlockedBy {
     /// Its budget, by `namespace/name`.
@@ -28,110 +29,110 @@ pub enum BlockedBy {
     StatefulSet(String),
 }
 
-/// Why a pod is still there.
+/// Why a pod is still on the node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WaitReason {
-    /// It is ending.
+    /// The pod is terminating.
     Terminating {
-        /// When its time is over.
+        /// When its grace period ends.
         due: Timestamp,
-        /// Its finalizers, once its time is over: until then they keep nobody waiting.
+        /// Its finalizers, listed only once the grace period has ended.
         finalizers: Vec<String>,
     },
-    /// Its time is over for a minute and it is still there.
+    /// The grace period ended at least a minute ago.
     Stuck {
-        /// When its time was over.
+        /// When its grace period ended.
         due: Timestamp,
         /// Its finalizers.
         finalizers: Vec<String>,
-        /// The node's kubelet is silent: nobody ends it.
+        /// The kubelet is not responding, so it cannot terminate the pod.
         kubelet_unresponsive: bool,
     },
-    /// Its eviction is on its way to the API.
+    /// The eviction request is in flight.
     InFlight,
-    /// Its eviction was accepted, and the list does not show it yet.
+    /// The eviction was accepted, but the pod list does not show it yet.
     Accepted,
-    /// It is evicted in this step.
+    /// The pod is evicted in this step.
     Evicting,
     /// Another wave comes first.
     Wave {
-        /// The wave whose turn it is.
+        /// The current wave.
         first: Wave,
     },
-    /// It is not evicted.
+    /// The pod cannot be evicted.
     Unevictable(UnevictableReason),
-    /// It is left to finish by itself.
+    /// The drain waits for the pod to complete.
     Completion,
-    /// Its budget.
+    /// A budget blocks the eviction.
     Budget(Refusal),
-    /// Its budget refused, although it seemed to allow it.
+    /// The API server refused the eviction because of a budget that appeared to allow it.
     Refused {
-        /// The budget, where the answer names it.
+        /// The budget, if the response names it.
         budget: Option<String>,
-        /// What the API said.
+        /// The API server's message.
         message: String,
-        /// When it is asked again at the latest.
+        /// The latest time of the next attempt.
         until: Timestamp,
     },
-    /// Another pod of its StatefulSet goes, or is not Ready again yet.
+    /// Another pod of the same StatefulSet is being evicted or is not Ready yet.
     StatefulSet {
         /// Name of the StatefulSet.
         name: String,
-        /// What is awaited.
+        /// What the pod is waiting for.
         why: String,
     },
-    /// A replacement of its workload cannot be scheduled: neither its budget nor its StatefulSet lets it go until one is.
+    /// A replacement pod cannot be scheduled, so the budget or StatefulSet allows no further eviction.
     Unscheduled {
-        /// What holds it until then.
+        /// What blocks the pod.
         blocked_by: BlockedBy,
         /// Name of the replacement.
         replacement: String,
-        /// What the scheduler says.
+        /// The scheduler's message.
         message: String,
     },
-    /// It took the place of others that were evicted, on the node again.
+    /// The pod replaces evicted pods on the same node.
     Rescheduled {
-        /// How many those were.
+        /// The number of evicted predecessors.
         times: u32,
-        /// It tolerates the cordon; otherwise it is bound to the node past the scheduler.
+        /// Whether the pod tolerates the cordon. Otherwise it was bound without the scheduler.
         tolerates_cordon: bool,
-        /// When it is evicted again.
+        /// When the pod is evicted again.
         until: Timestamp,
     },
-    /// Another database cluster is on the move.
+    /// Pods of another database cluster are being evicted.
     Database {
-        /// That cluster.
+        /// The other cluster.
         first: String,
     },
-    /// The API server sheds load.
+    /// The API server is shedding load.
     Throttled {
-        /// When it is asked again.
+        /// When the eviction is retried.
         until: Timestamp,
     },
-    /// Its namespace is being deleted, and it with it.
+    /// The pod is being deleted with its namespace.
     NamespaceTerminating,
-    /// The API said something else that is no success.
+    /// The eviction failed for another reason.
     Failed {
-        /// What it said, in short.
+        /// A short summary.
         summary: String,
-        /// In its words.
+        /// The API server's message.
         message: String,
-        /// When it is asked again.
+        /// When the eviction is retried.
         until: Timestamp,
     },
-    /// As many evictions as go at a time are before it.
+    /// The limit of evictions per step has been reached.
     Queued,
 }
 
 impl WaitReason {
-    /// Nothing but a budget holds it: the next wave need not wait for it.
+    /// Whether only a budget blocks the pod. The next wave does not wait for such a pod.
     #[must_use]
     pub const fn is_budget(&self) -> bool {
         matches!(self, Self::Budget(refusal) if !matches!(refusal, Refusal::TwoBudgets(_) | Refusal::Unknown(_)))
             || matches!(self, Self::Refused { .. } | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. })
     }
 
-    /// It may go when a budget changes.
+    /// Whether a budget change could unblock the pod.
     #[must_use]
     pub const fn depends_on_budget(&self) -> bool {
         matches!(
@@ -140,29 +141,32 @@ impl WaitReason {
         )
     }
 
-    /// It is on its way out, as far as is known.
+    /// Whether the pod is being evicted or is terminating.
     #[must_use]
     pub const fn is_leaving(&self) -> bool {
         self.is_evicting() || matches!(self, Self::Terminating { .. } | Self::Stuck { .. })
     }
 
-    /// It is asked to go, and the list does not show what came of it.
+    /// Whether an eviction was requested and the pod list does not show the result yet.
     #[must_use]
     pub const fn is_evicting(&self) -> bool {
         matches!(self, Self::Evicting | Self::InFlight | Self::Accepted)
     }
 
-    /// The part that stays the same while it waits for the same thing.
+    /// Returns the part of the message that stays the same while the pod waits for the same thing.
+    ///
+    /// The text is stored in the status. The planner and the progress report match parts of it, so change them
+    /// together.
     #[must_use]
     pub fn summary(&self) -> String {
         match self {
             Self::Terminating { due, .. } => format!("is ending, due {due}"),
-            Self::Stuck { due, .. } => format!("is stuck: it should have ended by {due}"),
+            Self::Stuck { due, .. } => format!("is stuck terminating, due {due}"),
             Self::InFlight | Self::Evicting => "is asked to go".to_owned(),
             Self::Accepted => "was asked to go".to_owned(),
             Self::Wave { first } => format!("waits for the pods before it ({first})"),
             Self::Unevictable(why) => format!("is not evicted: it {why}"),
-            Self::Completion => "is left to finish by itself".to_owned(),
+            Self::Completion => "is left to run to completion".to_owned(),
             Self::Budget(refusal) => refusal.summary(),
             Self::Refused { budget: Some(budget), .. } => format!("was refused by budget {budget}"),
             Self::Refused { budget: None, .. } => "was refused by its budget".to_owned(),
@@ -173,17 +177,17 @@ impl WaitReason {
             }
             Self::Rescheduled { .. } => "is on the node again after its eviction".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
-            Self::Throttled { .. } => "waits: the API server asks for less".to_owned(),
-            Self::NamespaceTerminating => "waits for the deletion of its namespace".to_owned(),
+            Self::Throttled { .. } => "is waiting because the API server is throttling requests".to_owned(),
+            Self::NamespaceTerminating => "waits for its namespace to be deleted".to_owned(),
             Self::Failed { summary, .. } => summary.clone(),
             Self::Queued => "waits for its turn".to_owned(),
         }
     }
 
-    /// The rest; empty where there is none.
+    /// Returns the rest of the message, which can be empty.
     #[must_use]
     pub fn detail(&self) -> String {
-        let of = |finalizers: &[String]| format!("it has the finalizers {}", finalizers.join(", "));
+        let of = |finalizers: &[String]| format!("waiting for finalizers ({})", finalizers.join(", "));
         match self {
             Self::Terminating { finalizers, .. } if !finalizers.is_empty() => of(finalizers),
             Self::Stuck { finalizers, kubelet_unresponsive, .. } => {
@@ -192,15 +196,12 @@ impl WaitReason {
                     causes.push(of(finalizers));
                 }
                 if *kubelet_unresponsive {
-                    causes.push(
-                        "the node's kubelet is silent: nothing ends it, and whether it still runs is not known"
-                            .to_owned(),
-                    );
+                    causes.push("the kubelet is not responding, so the pod might still be running".to_owned());
                 }
                 if causes.is_empty() {
-                    causes.push("its containers do not end, or their volumes are not unmounted".to_owned());
+                    causes.push("its containers have not stopped, or their volumes are still mounted".to_owned());
                 }
-                causes.join(", and ")
+                causes.join("; ")
             }
             Self::Budget(refusal) => refusal.detail(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
@@ -211,9 +212,9 @@ impl WaitReason {
             Self::Rescheduled { times, tolerates_cordon, .. } => {
                 let count = if *times == 1 { "once".to_owned() } else { format!("{times} times") };
                 let why = if *tolerates_cordon {
-                    "it tolerates the cordon: take that toleration away, scale it down, or leave it here by a rule"
+                    "it tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule"
                 } else {
-                    "it is put here without the scheduler"
+                    "it bypasses the scheduler"
                 };
                 format!("evicted {count}, and {why}")
             }
@@ -221,7 +222,7 @@ impl WaitReason {
         }
     }
 
-    /// When it is worth a look without any change in the cluster.
+    /// Returns when to re-evaluate the pod even if nothing changes.
     #[must_use]
     pub const fn until(&self) -> Option<Timestamp> {
         match self {

@@ -1,4 +1,4 @@
-//! What a person should know before a node is drained, though nothing of it stops the drain.
+//! Warnings about the effects of a drain. None of them blocks it.
 
 use std::collections::BTreeMap;
 
@@ -15,45 +15,45 @@ use crate::facts::Pod;
 crate::api::names! {
     /// What a warning is about.
     WarningKind, "drain warning", {
-        /// A workload with one replica: it is away until that runs elsewhere.
+        /// A workload with one replica is unavailable until it runs elsewhere.
         SingleReplica = "single-replica",
         /// All replicas of a workload are on this node.
         AllReplicasHere = "all-replicas-here",
-        /// It may run on this node only, and comes back with it.
+        /// The pod can run only on this node, so it is down until the node returns.
         Pinned = "pinned",
-        /// What is in an `emptyDir` volume is lost.
+        /// Data in an `emptyDir` volume is lost.
         EmptyDir = "empty-dir",
-        /// It may take longer to end than the drain may take.
+        /// The pod's grace period is longer than the drain timeout.
         LongGrace = "long-grace",
-        /// Something else must take its finalizer away before it is gone.
+        /// The pod remains until its finalizers are removed.
         Finalizers = "finalizers",
-        /// It tolerates the cordon and may come back to this node.
+        /// The pod tolerates the cordon and can be scheduled on this node again.
         ToleratesCordon = "tolerates-cordon",
-        /// The drain waits for it to finish by itself.
+        /// The drain waits for the pod to complete.
         WaitsForCompletion = "waits-for-completion",
-        /// The primary of a database, which its operator moves to another node once this one is cordoned.
+        /// The pod is a database primary, which its operator moves after the cordon.
         PrimaryMoves = "primary-moves",
-        /// The node's kubelet is silent: nothing ends its pods, whatever time they have.
+        /// The kubelet is not responding, so it cannot terminate any pod.
         KubeletSilent = "kubelet-silent",
-        /// A rule names a pod of a DaemonSet, which stays all the same.
+        /// A rule selects a DaemonSet pod, which stays on the node anyway.
         DaemonSetStays = "daemon-set-stays",
     }
 }
 
-/// The taint of a node of which nothing is heard (well-known, Kubernetes).
+/// The well-known taint of an unreachable node.
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
 /// A warning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Warning {
-    /// What it is about.
+    /// The kind of warning.
     pub kind: WarningKind,
     /// The pod or workload, as `namespace/name` or `Kind namespace/name`.
     pub object: String,
-    /// In words.
+    /// A description that follows the object's name.
     pub message: String,
-    /// What helps, where something does.
+    /// The remedy, if there is one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub remedy: String,
 }
@@ -64,7 +64,7 @@ impl Warning {
     }
 }
 
-/// All warnings about a node, by kind, then by object.
+/// Returns all warnings for a node, sorted by kind and then by object.
 pub(super) fn warnings(view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
     let mut found: Vec<Warning> =
         view.to_evict().flat_map(|entry| pod_warnings(entry, view, deadline_seconds)).collect();
@@ -75,7 +75,7 @@ pub(super) fn warnings(view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warni
     found
 }
 
-/// How long a pod may take to end.
+/// Returns the pod's effective grace period in seconds.
 pub(super) fn grace_of(entry: &PodEntry<'_>) -> i64 {
     let pod = entry.pod;
     pod.deletion_grace_seconds.or(entry.treatment.grace_seconds).unwrap_or(pod.grace_seconds)
@@ -94,13 +94,13 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     if !pod.placement.pinned_to.is_empty() && pod.placement.pinned_to.iter().all(|name| name == node) {
         let waits = if others_of_its_set > 0 {
             format!(
-                "; until then no other pod of its StatefulSet is let go, so that the drain reaches its limit with {} more of it here",
-                others_of_its_set
+                "; this blocks {} of its StatefulSet on this node, so the drain will time out",
+                crate::text::count(others_of_its_set, "other pod")
             )
         } else {
             String::new()
         };
-        warn(WarningKind::Pinned, format!("may run on this node only: it comes back with the node{waits}"));
+        warn(WarningKind::Pinned, format!("can run only on this node and is down until the node returns{waits}"));
     }
     if !pod.placement.empty_dirs.is_empty() {
         let names: Vec<String> = pod
@@ -109,59 +109,65 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
             .iter()
             .map(|dir| if dir.in_memory { format!("{} (in memory)", dir.name) } else { dir.name.clone() })
             .collect();
-        warn(WarningKind::EmptyDir, format!("what is in its emptyDir is lost: {}", names.join(", ")));
+        warn(WarningKind::EmptyDir, format!("loses its emptyDir data: {}", names.join(", ")));
     }
     let grace = grace_of(entry);
     if grace > deadline_seconds {
         warn(
             WarningKind::LongGrace,
             format!(
-                "has {grace} s to end, and the whole drain {deadline_seconds} s: give it a rule with grace_seconds, or the drain more time"
+                "has a grace period of {}, which exceeds the drain timeout of {}: set grace_seconds in a rule, or \
+                 raise the timeout",
+                crate::text::duration(grace),
+                crate::text::duration(deadline_seconds)
             ),
         );
     }
     if !pod.finalizers.is_empty() {
-        warn(WarningKind::Finalizers, format!("is gone only once its finalizers are: {}", pod.finalizers.join(", ")));
+        warn(
+            WarningKind::Finalizers,
+            format!("remains until its finalizers are removed: {}", pod.finalizers.join(", ")),
+        );
     }
     if pod.placement.tolerates_cordon {
-        warn(WarningKind::ToleratesCordon, "tolerates the cordon and may be put on this node again".to_owned());
+        warn(WarningKind::ToleratesCordon, "tolerates the cordon and can be scheduled on this node again".to_owned());
     }
     if is_primary(pod)
         && let Some(cluster) = database_cluster(pod)
     {
-        // Its operator moves it when the node is cordoned; the budget of the primary allows none until then.
+        // The operator moves the primary after the cordon. Until then, its budget allows no eviction.
         let until = if entry.budgets.is_empty() {
-            "no budget keeps it until then, so that its eviction is a failover"
+            "no budget protects it until then, so evicting it causes a failover"
         } else {
-            "it goes only then"
+            "the pod is evicted after that"
         };
-        let what =
-            format!("holds the primary of database {cluster}: its operator moves that once the node is cordoned");
+        let what = format!("is the primary of database {cluster}, which its operator moves after the cordon");
         warn(WarningKind::PrimaryMoves, format!("{what}; {until}"));
     }
     if entry.treatment.then == Then::WaitForCompletion {
         let by = &entry.treatment.source;
-        warn(WarningKind::WaitsForCompletion, format!("is left to finish ({by}), for {deadline_seconds} s at most"));
+        let timeout = crate::text::duration(deadline_seconds);
+        warn(WarningKind::WaitsForCompletion, format!("is left to run to completion ({by}), for at most {timeout}"));
     }
     found
 }
 
-/// No pod is forced or left out for it: whether its containers have ended is what nobody knows.
+/// maint neither force-deletes nor skips pods on such a node, because their containers might still be running.
 fn kubelet_warning(view: &DrainView<'_>) -> Option<Warning> {
     let going = view.to_evict().count();
     let message = || {
         format!(
-            "is not Ready: its kubelet ends none of the {going} to evict, so that the drain reaches its limit and is put back; \
-             budgets protect nobody meanwhile, since the taint of such a node ({UNREACHABLE}, NoExecute) lets its pods be \
-             deleted without asking them"
+            "is not Ready: its kubelet cannot terminate the {} to evict, so the drain will time out and be rolled \
+             back; meanwhile the {UNREACHABLE} NoExecute taint deletes its pods regardless of budgets",
+            crate::text::count(going, "pod")
         )
     };
     let object = format!("Node {}", view.node);
     (view.kubelet_unresponsive && going > 0).then(|| Warning::new(WarningKind::KubeletSilent, object, message()))
 }
 
-/// A rule that would move a DaemonSet's pod is told to be without effect: the controller lets its pods tolerate every cordon
-/// (`AddOrUpdateDaemonPodTolerations`, Kubernetes), so that a wave of them would never be empty.
+/// Warns that a rule has no effect on a DaemonSet pod. DaemonSet pods tolerate every cordon
+/// (`AddOrUpdateDaemonPodTolerations` in Kubernetes), so a wave of them would never finish.
 fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     let describe = |entry: &PodEntry<'_>| {
         let Treatment { then, source, order, grace_seconds, force } = &entry.treatment;
@@ -172,24 +178,24 @@ fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
         }
         let object = entry.pod.metadata.full_name();
         let message = format!(
-            "stays, whatever rule {rule} says: its DaemonSet puts it back at once, since it tolerates the cordon"
+            "stays despite rule {rule}: it tolerates the cordon, so its DaemonSet would recreate it immediately"
         );
-        let remedy = "such pods are stopped in order by the kubelet itself as the node goes down: \
-                      shutdownGracePeriodByPodPriority in its configuration";
+        let remedy = "to stop such pods in order at shutdown, set shutdownGracePeriodByPodPriority in the kubelet \
+             configuration";
         Some(Warning { remedy: remedy.to_owned(), ..Warning::new(WarningKind::DaemonSetStays, object, message) })
     };
     view.entries.iter().filter_map(describe).collect()
 }
 
-/// What keeps a workload of one replica up meanwhile. maint scales nothing by itself. A StatefulSet's second pod is another
-/// member and no replacement, so that there is nothing to say of one.
+/// Suggests how to keep a single-replica workload available. maint never scales workloads itself. StatefulSets get no
+/// suggestion, because a second pod is another member and not a replacement.
 fn scale_up_remedy(pod: &Pod) -> Option<String> {
     let owner = pod.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
     let hash = pod.metadata.labels.get("pod-template-hash");
     let of_deployment = hash.and_then(|hash| owner.name.strip_suffix(hash.as_str())?.strip_suffix('-'));
     let (kind, name) = of_deployment.map_or(("replicaset", owner.name.as_str()), |name| ("deployment", name));
     let namespace = &pod.metadata.namespace;
-    Some(format!("to keep it up, start a second one first: kubectl -n {namespace} scale {kind} {name} --replicas=2"))
+    Some(format!("to avoid downtime, scale up first: kubectl -n {namespace} scale {kind} {name} --replicas=2"))
 }
 
 fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
@@ -203,7 +209,7 @@ fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     for ((object, _), (pod, count)) in here {
         let Some(replicas) = view.workloads.replicas(pod) else { continue };
         if replicas == 1 {
-            let message = "has one replica: it is away until that runs elsewhere".to_owned();
+            let message = "has one replica and is unavailable until it runs elsewhere".to_owned();
             let remedy = scale_up_remedy(pod).unwrap_or_default();
             found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
         } else if count >= replicas && replicas > 1 {
@@ -240,15 +246,14 @@ mod tests {
     #[test]
     fn warns_once_about_an_unresponsive_kubelet() {
         let silent = |pods: Vec<Value>| Cluster { pods, node_ready: Some(false), ..Cluster::default() };
-        let expected = "kubelet-silent Node n1 is not Ready: its kubelet ends none of the 2 to evict, so that the drain reaches \
-                      its limit and is put back; budgets protect nobody meanwhile, since the taint of such a node \
-                      (node.kubernetes.io/unreachable, NoExecute) lets its pods be deleted without asking them";
+        let expected = "kubelet-silent Node n1 is not Ready: its kubelet cannot terminate the 2 pods to evict, so the \
+             drain will time out and be rolled back; meanwhile the node.kubernetes.io/unreachable NoExecute \
+             taint deletes its pods regardless of budgets";
         let web = |name: &str| pod_document(name, json!({}));
         assert_eq!(cluster_warnings(&silent(vec![web("web-0"), web("web-1")])), [expected]);
         assert_eq!(cluster_warnings(&silent(vec![])), Vec::<String>::new());
     }
 
-    /// Nothing is scaled by maint: what is away is told before, with what helps.
     #[test]
     fn suggests_scaling_a_single_replica_deployment() {
         let pod = pod_document(
@@ -257,12 +262,12 @@ mod tests {
                 {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-7d9c", "uid": "uid-web", "controller": true}]}}),
         );
         let cluster = Cluster { pods: vec![pod], replica_sets: vec![workload("web", 1, 1)], ..Cluster::default() };
-        let expected = "single-replica ReplicaSet shop/web-7d9c has one replica: it is away until that runs elsewhere to keep it \
-                      up, start a second one first: kubectl -n shop scale deployment web --replicas=2";
+        let expected = "single-replica ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere \
+             to avoid downtime, scale up first: kubectl -n shop scale deployment web --replicas=2";
         assert_eq!(cluster_warnings(&cluster), [expected]);
         let plan = with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
-        let lines = "warning: ReplicaSet shop/web-7d9c has one replica: it is away until that runs elsewhere\n  to keep it up, \
-                     start a second one first: kubectl -n shop scale deployment web --replicas=2\n";
+        let lines = "warning: ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere\n  to \
+             avoid downtime, scale up first: kubectl -n shop scale deployment web --replicas=2\n";
         assert!(plan.ends_with(lines), "{plan}");
     }
 
@@ -275,22 +280,22 @@ mod tests {
                     {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "uid": "", "controller": true}]}}),
             )
         };
-        let expected = "daemon-set-stays shop/agent stays, whatever rule r says: its DaemonSet puts it back at once, since it \
-                      tolerates the cordon such pods are stopped in order by the kubelet itself as the node goes down: \
-                      shutdownGracePeriodByPodPriority in its configuration";
+        let expected = "daemon-set-stays shop/agent stays despite rule r: it tolerates the cordon, so its DaemonSet would \
+             recreate it immediately to stop such pods in order at shutdown, set \
+             shutdownGracePeriodByPodPriority in the kubelet configuration";
         let rows = [
-            ("last", "order = 9", vec![expected]),
-            ("sooner", "grace_seconds = 5", vec![expected]),
-            ("whatever comes", "force = true", vec![expected]),
-            ("left, as it is", "then = \"skip\"", vec![]),
-            ("nothing of its own", "", vec![]),
+            ("order", "order = 9", vec![expected]),
+            ("grace period", "grace_seconds = 5", vec![expected]),
+            ("force", "force = true", vec![expected]),
+            ("skip", "then = \"skip\"", vec![]),
+            ("no options", "", vec![]),
         ];
         for (row, says, expected) in rows {
             let settings = settings(&format!("[[drain.rules]]\nname = \"r\"\npods = \"app=agent\"\n{says}\n"));
             let cluster = Cluster { pods: vec![agent()], ..Cluster::default() };
             let found = with_view(&cluster.facts(now()), &settings, now(), |view| {
                 let describe = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
-                assert_eq!(view.to_evict().count(), 0, "{row}: nobody goes");
+                assert_eq!(view.to_evict().count(), 0, "{row}: no pod is evicted");
                 warnings(view, 1800).into_iter().map(describe).collect::<Vec<_>>()
             });
             assert_eq!(found, expected, "{row}");
@@ -306,11 +311,11 @@ mod tests {
             )
         };
         let budget = budget_document("db-primary", json!({}));
-        let begins = "primary-moves shop/db-1 holds the primary of database shop/db: its operator moves that once the node is \
-                      cordoned; ";
+        let begins = "primary-moves shop/db-1 is the primary of database shop/db, which its operator moves after the \
+             cordon; ";
         let rows = [
-            ("with its budget", vec![budget], "it goes only then"),
-            ("without one", vec![], "no budget keeps it until then, so that its eviction is a failover"),
+            ("with its budget", vec![budget], "the pod is evicted after that"),
+            ("without one", vec![], "no budget protects it until then, so evicting it causes a failover"),
         ];
         for (row, budgets, ends) in rows {
             let cluster = Cluster { pods: vec![primary()], budgets, ..Cluster::default() };
@@ -332,19 +337,19 @@ mod tests {
                     vec![],
                     vec![],
                 ),
-                &["empty-dir shop/web-0 what is in its emptyDir is lost: tmp, shm (in memory)"],
+                &["empty-dir shop/web-0 loses its emptyDir data: tmp, shm (in memory)"],
             ),
             (
                 "one replica",
                 warnings_for(spec(json!({})), vec![], vec![workload("web", 1, 1)]),
-                &[
-                    "single-replica ReplicaSet shop/web has one replica: it is away until that runs elsewhere to keep it up, start a second one first: kubectl -n shop scale replicaset web --replicas=2",
-                ],
+                &["single-replica ReplicaSet shop/web has one replica and is unavailable until it runs \
+                     elsewhere to avoid downtime, scale up first: kubectl -n shop scale replicaset web \
+                     --replicas=2"],
             ),
             (
                 "one replica of a StatefulSet",
                 warnings_for(vec![stateful_pod("db", 0)], vec![workload("db", 1, 1)], vec![]),
-                &["single-replica StatefulSet shop/db has one replica: it is away until that runs elsewhere"],
+                &["single-replica StatefulSet shop/db has one replica and is unavailable until it runs elsewhere"],
             ),
             (
                 "all replicas here",
@@ -355,7 +360,7 @@ mod tests {
             (
                 "pinned",
                 warnings_for(spec(json!({"nodeSelector": {"kubernetes.io/hostname": "n1"}})), vec![], vec![]),
-                &["pinned shop/web-0 may run on this node only: it comes back with the node"],
+                &["pinned shop/web-0 can run only on this node and is down until the node returns"],
             ),
             (
                 "pinned, with another of its StatefulSet",
@@ -371,9 +376,8 @@ mod tests {
                     vec![workload("db", 3, 3)],
                     vec![],
                 ),
-                &[
-                    "pinned shop/db-0 may run on this node only: it comes back with the node; until then no other pod of its StatefulSet is let go, so that the drain reaches its limit with 1 more of it here",
-                ],
+                &["pinned shop/db-0 can run only on this node and is down until the node returns; this blocks \
+                     1 other pod of its StatefulSet on this node, so the drain will time out"],
             ),
             (
                 "grace at the deadline",
@@ -383,9 +387,8 @@ mod tests {
             (
                 "grace above it",
                 warnings_for(spec(json!({"terminationGracePeriodSeconds": 1801})), vec![], vec![]),
-                &[
-                    "long-grace shop/web-0 has 1801 s to end, and the whole drain 1800 s: give it a rule with grace_seconds, or the drain more time",
-                ],
+                &["long-grace shop/web-0 has a grace period of 30m1s, which exceeds the drain timeout of 30m: \
+                     set grace_seconds in a rule, or raise the timeout"],
             ),
             (
                 "finalizers",
@@ -394,12 +397,12 @@ mod tests {
                     vec![],
                     vec![],
                 ),
-                &["finalizers shop/web-0 is gone only once its finalizers are: example.com/x"],
+                &["finalizers shop/web-0 remains until its finalizers are removed: example.com/x"],
             ),
             (
                 "tolerates",
                 warnings_for(spec(json!({"tolerations": [{"operator": "Exists"}]})), vec![], vec![]),
-                &["tolerates-cordon shop/web-0 tolerates the cordon and may be put on this node again"],
+                &["tolerates-cordon shop/web-0 tolerates the cordon and can be scheduled on this node again"],
             ),
             (
                 "waits",
@@ -408,7 +411,7 @@ mod tests {
                     vec![],
                     vec![],
                 ),
-                &["waits-for-completion shop/build-0 is left to finish (rule builds), for 1800 s at most"],
+                &["waits-for-completion shop/build-0 is left to run to completion (rule builds), for at most 30m"],
             ),
         ];
         for (row, found, expected) in rows {

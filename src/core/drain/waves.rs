@@ -1,4 +1,4 @@
-//! The order in which pods go.
+//! The order in which pods are evicted.
 
 use serde::Serialize;
 
@@ -7,33 +7,34 @@ use super::rules::Treatment;
 use crate::facts::Pod;
 
 crate::api::names! {
-    /// A wave of a drain. The next one begins when the one before is empty, or only budgets hold it.
+    /// A wave of a drain. The next wave starts when the previous one is empty or is blocked only by budgets.
     WaveKind, "wave", {
-        /// Whatever is none of the others; lower priorities are asked first.
+        /// All pods that belong to no other wave. Lower priorities are evicted first.
         Ordinary = "ordinary",
-        /// Databases: their operator moves the primary first.
+        /// Database pods, whose operator moves the primary first.
         Database = "database",
         /// Priority class `system-cluster-critical` or `system-node-critical`: DNS, network helpers.
         Critical = "critical",
-        /// Storage on the node itself: Longhorn's instance managers, Ceph's OSDs. Pods above still write to it.
+        /// Node-local storage such as Longhorn instance managers and Ceph OSDs, which pods of earlier waves still write
+        /// to.
         Storage = "storage",
-        /// maint's own pod: with it goes whoever evicts.
+        /// maint's own pod, which performs the evictions.
         Own = "own",
     }
 }
 
-/// From this priority on a pod is critical to the system (`SystemCriticalPriority`, Kubernetes).
+/// The lowest priority of a system-critical pod (`SystemCriticalPriority` in Kubernetes).
 const SYSTEM_CRITICAL: i64 = 2_000_000_000;
 
-/// A place in the order: our own pod last, then what the configuration says, then what it is.
+/// A position in the eviction order. Waves are sorted by `own`, then `order`, then `kind`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Wave {
-    /// Our own pod: after everything, whatever the configuration says.
+    /// Whether this is maint's own pod, which is always last.
     #[serde(skip)]
     pub(crate) own: bool,
-    /// `order` of the rule that selects it.
+    /// The `order` of the rule that selects the pod.
     pub order: i32,
-    /// What it is.
+    /// The kind of pods in the wave.
     pub kind: WaveKind,
 }
 

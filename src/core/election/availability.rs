@@ -1,14 +1,16 @@
-//! Outages of the API, as a replica observes them through its Lease requests.
+//! Detects API outages from a replica's Lease requests.
 //!
-//! Every replica sends one every few seconds and tries the next API server after a failure. So a standby that takes
-//! over knows about the outage that ended the old leader. This is only reported; no election depends on it.
+//! Every replica sends a request every few seconds and tries the next API server after a failure. A standby that takes
+//! over therefore knows about the outage that stopped the previous leader. Outages are only reported and do not affect
+//! the election.
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::{LeaseResponse, LeaseTiming};
 use crate::api::record::IncidentKind;
 
-/// Anything shorter can be a failover: a rebooting API server hangs two requests, at the Service and at its own address.
+/// Shorter gaps can be a failover: a rebooting API server hangs two requests, one through the Service and one at its
+/// own address.
 const MIN_OUTAGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// A period in which maint could not observe the cluster.
@@ -25,7 +27,7 @@ pub struct Outage {
 /// What one replica has observed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Availability {
-    /// The first failure since the last answer.
+    /// The first failure since the last response.
     pub failing_since: Option<Timestamp>,
     /// The latest outage that has ended.
     pub outage: Option<Outage>,
@@ -34,7 +36,7 @@ pub struct Availability {
 }
 
 impl Availability {
-    /// Takes in the result of a Lease request.
+    /// Records the result of a Lease request.
     pub fn observe(&mut self, response: &LeaseResponse, limits: &LeaseTiming, now: Timestamp) {
         if matches!(response, LeaseResponse::Failed(_)) {
             self.failing_since.get_or_insert(now);
@@ -45,7 +47,7 @@ impl Availability {
         }
         let LeaseResponse::Lease(seen) = response else { return };
         let renewed = seen.record.renewed.filter(|_| !seen.record.holder.is_empty());
-        // A replica that started after an outage sees only that the takeover took longer than one after a crash.
+        // A replica that started after an outage can only see that the takeover was slower than after a crash.
         if let (Some(from), Some(until)) = (std::mem::replace(&mut self.renewed, renewed), renewed)
             && from.checked_add(limits.lease + limits.renew_deadline).is_ok_and(|latest| until > latest)
             && self.outage.is_none_or(|known| known.until <= from)

@@ -1,4 +1,4 @@
-//! What an election reads and writes, and how long it waits.
+//! The Lease fields and timing settings of an election.
 
 use std::time::Duration;
 
@@ -6,12 +6,12 @@ use jiff::Timestamp;
 
 use crate::config::Election;
 
-/// The fencing number of a tenure: `spec.leaseTransitions`, at least 1 for a leader.
+/// The fencing token of a leader: `spec.leaseTransitions`, which is at least 1 for a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Term(pub i64);
 
 impl Term {
-    /// The next higher one.
+    /// Returns the next term.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -24,32 +24,31 @@ impl std::fmt::Display for Term {
     }
 }
 
-/// The fields of a Lease that an election is about.
+/// The Lease fields that an election uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LeaseRecord {
-    /// `spec.holderIdentity`; empty: nobody.
+    /// `spec.holderIdentity`. Empty if the Lease is free.
     pub holder: String,
-    /// `spec.leaseTransitions`; zero where there is none.
+    /// `spec.leaseTransitions`, or zero if unset.
     pub term: Term,
-    /// `spec.leaseDurationSeconds`; zero where there is none.
+    /// `spec.leaseDurationSeconds`, or zero if unset.
     pub duration: Duration,
-    /// `spec.acquireTime`, for people.
+    /// `spec.acquireTime`, for display only.
     pub acquired: Option<Timestamp>,
-    /// `spec.renewTime`, for people: it is never compared with a clock.
+    /// `spec.renewTime`. The election never compares it with a clock.
     pub renewed: Option<Timestamp>,
 }
 
-/// Which state of which object: what a write names as the one that it replaces.
+/// The precondition of a write: the object and version that it replaces.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Version {
-    /// `metadata.uid`. A PUT that names a uid cannot create a Lease anew that was deleted meanwhile (the API allows
-    /// Leases to be created by PUT).
+    /// `metadata.uid`. The API can create a Lease on PUT, and the UID prevents that from recreating a deleted one.
     pub uid: String,
     /// `metadata.resourceVersion`
     pub resource_version: String,
 }
 
-/// A Lease as the API showed it.
+/// A Lease as returned by the API server.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ObservedLease {
     /// Its fields.
@@ -58,24 +57,24 @@ pub struct ObservedLease {
     pub version: Version,
 }
 
-/// The pace of an election, checked.
+/// Validated election timing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseTiming {
-    /// For how long a Lease must be seen unchanged before it may be taken.
+    /// How long a Lease must be observed unchanged before it can be taken.
     pub lease: Duration,
-    /// How long a tenure lasts after the last good renewal was sent.
+    /// How long leadership lasts after the last successful renewal was sent.
     pub renew_deadline: Duration,
-    /// Between two attempts.
+    /// The interval between attempts.
     pub retry: Duration,
 }
 
-/// The pace does not make sense.
+/// Invalid election timing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTiming {
-    /// Clocks of different pace would make two leaders.
+    /// Clock drift could cause two leaders.
     #[error(
-        "election.lease_seconds ({lease}) must be at least a quarter more than election.renew_deadline_seconds \
-         ({deadline}): two leaders at a time otherwise"
+        "election.lease_seconds ({lease}) must be at least 25% more than election.renew_deadline_seconds \
+         ({deadline}), or two replicas could lead at once"
     )]
     LeaseTooShort {
         /// `lease_seconds`
@@ -83,10 +82,10 @@ pub enum InvalidTiming {
         /// `renew_deadline_seconds`
         deadline: u32,
     },
-    /// One lost request would end the tenure.
+    /// A single lost request would end leadership.
     #[error(
-        "election.renew_deadline_seconds ({deadline}) must be at least three times election.retry_seconds ({retry}), \
-         which is at least 1: one lost request would end a run otherwise"
+        "election.retry_seconds ({retry}) must be between 1 and a third of election.renew_deadline_seconds \
+         ({deadline}), or one lost request could end leadership"
     )]
     DeadlineTooShort {
         /// `renew_deadline_seconds`

@@ -1,4 +1,4 @@
-//! What an answer of the API means for a candidate.
+//! Handles the API server's responses to Lease requests.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ impl State {
             }
             (_, LeaseResponse::Lease(seen)) => self.on_written(at, wall, request, seen),
             (Request::Update(..), LeaseResponse::NotFound) if self.tenure.is_some() => self.lose(Lost::Deleted),
-            // Another write came first. A leader must know at once whose; a candidate has lost this race.
+            // Another write came first. A leader reads the Lease immediately to learn the writer. A standby has lost
+            // the race.
             (Request::Create(_) | Request::Update(..), LeaseResponse::Conflict) if self.tenure.is_some() => {
                 self.must_observe = true;
                 self.attempt(at, wall)
@@ -39,7 +40,7 @@ impl State {
         }
     }
 
-    /// No usable answer: a write may have been done or not.
+    /// Handles a request without a usable response. A write might have succeeded.
     fn on_failure(&mut self, at: Duration, wall: Timestamp, request: &InFlight) -> Vec<Action> {
         self.must_observe = true;
         if self.tenure.is_none() && self.release_attempts.is_some() {
@@ -56,7 +57,7 @@ impl State {
         actions
     }
 
-    /// What a fresh read means.
+    /// Handles a successful read.
     fn decide(&mut self, at: Duration, wall: Timestamp, request: &InFlight) -> Vec<Action> {
         let seen = self.observed_lease();
         if let Some(tenure) = self.tenure {
@@ -84,10 +85,10 @@ impl State {
         let Some(observed) = &self.observed else { return false };
         let unchanged = at.saturating_sub(observed.since);
         match &observed.lease {
-            // Claiming it is not yet leading.
+            // A claim does not start leadership.
             None => true,
-            // Our own name without a tenure (a claim, a lost answer, a release that was not confirmed) is like any
-            // other name: only time tells that nobody works under it.
+            // Without leadership, this candidate's own identity is treated like any other. It can come from a claim, a
+            // lost response or an unconfirmed release, and only waiting shows that no work runs under it.
             Some(seen) => {
                 let released = seen.record.holder.is_empty() && !self.abstains;
                 mutant!(TakesAnyLease => let released = true);
@@ -98,7 +99,7 @@ impl State {
         }
     }
 
-    /// A write was done.
+    /// Handles a successful write.
     fn on_written(&mut self, at: Duration, wall: Timestamp, request: &InFlight, seen: ObservedLease) -> Vec<Action> {
         self.observe(at, Some(seen));
         if request.releases {
@@ -110,7 +111,7 @@ impl State {
                 tenure.valid_until = valid_until;
                 None
             }
-            // So slow that the tenure is over before it began: the next look finds our name in it.
+            // The response arrived after the validity ended. The next read finds this candidate's identity.
             (Some(_), _) if at >= valid_until => return vec![self.wake(at, request)],
             (Some(term), _) => {
                 let acquired = self.observed_lease().and_then(|seen| seen.record.acquired);
@@ -130,7 +131,7 @@ impl State {
         vec![action, self.wake(at, request)]
     }
 
-    /// Notes what was seen. The same version keeps the instant at which it was seen first.
+    /// Records an observation. An unchanged version keeps the time at which it was first observed.
     fn observe(&mut self, at: Duration, lease: Option<ObservedLease>) {
         self.last_read = at;
         self.must_observe = false;

@@ -1,7 +1,7 @@
-//! Two or three candidates, one Lease, and everything that goes wrong between them: never two that may act at the same
-//! instant of true time, always a higher term, and a leader again once nothing goes wrong any more.
+//! A property test of the election with two or three candidates and injected faults. It checks that there is never more
+//! than one leader, that terms increase, and that a leader is elected after the faults end.
 //!
-//! The faults come from a tape of bytes, so that proptest shrinks a found night to the faults that matter.
+//! Faults come from a tape of bytes, so proptest can shrink a failure to the faults that matter.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -11,17 +11,17 @@ use proptest::prelude::*;
 use super::*;
 use crate::config::Election;
 
-/// Microseconds of true time.
+/// Microseconds of simulated real time.
 type Time = u64;
 
 const SECOND: Time = 1_000_000;
-/// Faults stop then; a tape that ends earlier leaves quiet time.
+/// No faults are injected after this time.
 const FAULTS_END: Time = 400 * SECOND;
-/// Twice the Lease, with the slowest clock and a restart in between.
+/// Allows for two Lease durations on the slowest clock, plus a restart.
 const RECOVERED_BY: Time = FAULTS_END + 70 * SECOND;
 const END: Time = RECOVERED_BY + 60 * SECOND;
 
-/// A tape of faults: zero and the end of the tape are "nothing wrong".
+/// A tape of faults. A zero byte or the end of the tape means no fault.
 struct Tape<'a> {
     bytes: std::slice::Iter<'a, u8>,
 }
@@ -45,7 +45,7 @@ enum SimEvent {
         number: u32,
         respond_after: Option<Time>,
     },
-    /// An answer is back, or the client gave up.
+    /// A response arrives, or the client times out.
     Returns {
         life: u32,
         number: u32,
@@ -62,15 +62,15 @@ enum SimEvent {
 struct Candidate {
     state: Option<State>,
     life: u32,
-    /// Local microseconds per 1000 true ones.
+    /// Local microseconds per 1000 real ones.
     rate: u64,
     offset: Time,
     paused_until: Time,
-    /// Cut off from the API until then.
+    /// Partitioned from the API until this time.
     cut_until: Time,
     request_number: u32,
     wake: u32,
-    /// Until when its guard says yes, in its own time.
+    /// When its leadership expires, in local time.
     valid_until: Option<Duration>,
 }
 
@@ -89,7 +89,7 @@ impl Candidate {
     }
 }
 
-/// The API: the versions of one Lease, none while deleted.
+/// The fake API: all versions of one Lease, with `None` while it is deleted.
 #[derive(Default)]
 struct Api {
     history: Vec<Option<ObservedLease>>,
@@ -110,7 +110,7 @@ impl Api {
         LeaseResponse::Lease(seen)
     }
 
-    /// `stale` looks so many versions back.
+    /// A read returns the state from `stale` versions ago.
     fn respond(&mut self, request: Request, stale: usize) -> LeaseResponse {
         match request {
             Request::Get => {
@@ -140,7 +140,7 @@ struct Simulation<'a> {
     sequence: u64,
     last_term: i64,
     led_after: Option<Time>,
-    /// What happened, kept only when a night is played again because it failed.
+    /// The event log, recorded only when a failed simulation is replayed.
     log: Option<Vec<String>>,
 }
 
@@ -198,10 +198,10 @@ impl<'a> Simulation<'a> {
             let (index, what) = self.events.remove(&number).expect("queued");
             self.handle(index, what)?;
             if self.now > RECOVERED_BY && !self.candidates.iter().any(|candidate| candidate.may_act(self.now)) {
-                return Err(format!("nobody leads at {} s", self.now / SECOND));
+                return Err(format!("no leader at {}s", self.now / SECOND));
             }
         }
-        if self.led_after.is_none() { Err("nobody ever led".to_owned()) } else { Ok(()) }
+        if self.led_after.is_none() { Err("no leader was ever elected".to_owned()) } else { Ok(()) }
     }
 
     fn handle(&mut self, index: usize, what: SimEvent) -> Result<(), String> {
@@ -238,7 +238,7 @@ impl<'a> Simulation<'a> {
                     self.schedule(self.now + after, index, SimEvent::Returns { life, number, response });
                 }
             }
-            // A stopped process sees nothing before it goes on; the API and the wires do not wait for it.
+            // A paused process receives nothing until it resumes. The API and the network keep running.
             SimEvent::Event { life, kind } if self.now < paused_until => {
                 self.schedule(paused_until, index, SimEvent::Event { life, kind });
             }
@@ -266,7 +266,7 @@ impl<'a> Simulation<'a> {
         let Some(state) = candidate.state.take() else { return Ok(()) };
         let at = candidate.local(now);
         let event = |kind| Event { at, wall: Timestamp::UNIX_EPOCH, kind };
-        // Records keep the term where the Lease does not: after somebody deleted it.
+        // Stored objects preserve the term when the Lease is deleted.
         let (state, _) = step(state, event(EventKind::KnownTerm(Term(self.last_term))));
         let (state, actions) = step(state, event(kind.clone()));
         candidate.state = Some(state);
@@ -325,7 +325,7 @@ impl<'a> Simulation<'a> {
         Ok(())
     }
 
-    /// Sends a request on its way, and lets the tape do to it what networks do.
+    /// Sends a request and applies the faults from the tape.
     fn send(&mut self, index: usize, request: Request, limit: Duration) {
         let now = self.now;
         let (kind, magnitude) = (self.tape.next(now), self.tape.next(now));
@@ -334,9 +334,9 @@ impl<'a> Simulation<'a> {
             _ if now < self.candidates[index].cut_until => (None, None),
             // Never arrives.
             1 | 2 => (None, None),
-            // Done, but the answer is lost.
+            // Applied, but the response is lost.
             3 | 4 => (Some(there), None),
-            // Done late, long after the client gave up.
+            // Applied long after the client timed out.
             5 => (Some(there + late * 2), None),
             6 => (Some(there + late), back),
             7 => (Some(there), Some(late)),
@@ -383,7 +383,7 @@ fn elects_a_leader_without_faults() {
 proptest! {
     #![proptest_config(crate::sample::properties(512))]
 
-    /// Clocks differ by up to a tenth each way.
+    /// Clock rates differ by up to 10% in each direction.
     #[test]
     fn never_has_two_leaders_and_recovers_after_faults(
         count in 2_usize..=3,

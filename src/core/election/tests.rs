@@ -1,9 +1,9 @@
-//! Rows of one candidate's steps.
+//! Table-driven tests of one candidate's state machine.
 
 use super::*;
 use crate::config::Election;
 
-/// Name, events with their seconds, and what the last one leads to.
+/// Name, events with their times in seconds, and the actions expected from the last event.
 type Row = (&'static str, Vec<(u64, EventKind)>, &'static str);
 
 const ME: &str = "maint-a_x1";
@@ -37,10 +37,10 @@ fn seen(holder: &str, term: i64, version: &str) -> EventKind {
 }
 
 fn failed() -> EventKind {
-    EventKind::Response(LeaseResponse::Failed("no answer within 5 s".to_owned()))
+    EventKind::Response(LeaseResponse::Failed("no response within 5s".to_owned()))
 }
 
-/// What the actions are, in short.
+/// Formats actions compactly.
 fn describe(actions: &[Action]) -> String {
     let one = |action: &Action| match action {
         Action::Send { request: Request::Get, limit } => format!("get<{}", limit.as_secs()),
@@ -53,7 +53,7 @@ fn describe(actions: &[Action]) -> String {
         Action::WakeAt { at, .. } => format!("wake ~{}", at.as_secs()),
         Action::Lead { term, valid_until } => format!("lead {term} until {}", valid_until.as_secs()),
         Action::Renewed { valid_until } => format!("renewed until {}", valid_until.as_secs()),
-        Action::Follow { holder } => format!("follow {}", holder.as_deref().unwrap_or("nobody")),
+        Action::Follow { holder } => format!("follow {}", holder.as_deref().unwrap_or("none")),
         Action::Unknown => "unknown".to_owned(),
         Action::Lost(why) => format!("lost: {why}"),
         Action::Released { confirmed } => format!("released {confirmed}"),
@@ -61,7 +61,7 @@ fn describe(actions: &[Action]) -> String {
     actions.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
-/// Plays events at their seconds, and gives what the last one led to.
+/// Applies events at their times and returns the actions of the last one.
 fn run_events(events: &[(u64, EventKind)]) -> String {
     let mut state = State::new(ME, limits());
     let mut last = Vec::new();
@@ -71,7 +71,7 @@ fn run_events(events: &[(u64, EventKind)]) -> String {
     describe(&last)
 }
 
-/// Looked at 0, took the free Lease at 1 (sent) with the answer at 2: valid until 21.
+/// Reads at 0, requests the free Lease at 1 and gets the response at 2. Leadership is valid until 21.
 fn leading() -> Vec<(u64, EventKind)> {
     vec![(0, EventKind::Wake), (1, seen("", 7, "1")), (2, seen(ME, 8, "2"))]
 }
@@ -84,7 +84,7 @@ fn after_leading(more: &[(u64, EventKind)]) -> Vec<(u64, EventKind)> {
 fn candidate_waits_and_acquires() {
     use EventKind::{Abstain, KnownTerm, Response as A, Wake};
     let rows: Vec<Row> = vec![
-        ("it looks first", vec![(0, Wake)], "get<5"),
+        ("reads first", vec![(0, Wake)], "get<5"),
         ("one request at a time", vec![(0, Wake), (1, Wake)], ""),
         ("an empty holder is free at once", vec![(0, Wake), (1, seen("", 7, "1"))], "put me/8 on 1<5"),
         ("taken: the tenure counts from before the request", leading(), "lead 8 until 21, wake 5"),
@@ -100,7 +100,7 @@ fn candidate_waits_and_acquires() {
             "put me/8 on 1<5",
         ),
         (
-            "renewed meanwhile: counted anew",
+            "a renewal restarts the wait",
             vec![
                 (0, Wake),
                 (1, seen(OTHER, 7, "1")),
@@ -124,20 +124,20 @@ fn candidate_waits_and_acquires() {
             "follow maint-b_y2, wake ~44",
         ),
         (
-            "a race lost is no reason to hurry",
+            "a lost race waits for the next poll",
             vec![(0, Wake), (1, seen("", 7, "1")), (2, A(LeaseResponse::Conflict))],
             "wake ~5",
         ),
         ("absent: it is claimed", vec![(0, Wake), (1, A(LeaseResponse::NotFound))], "create 0"),
         (
-            "claimed: somebody may have deleted it under a leader",
+            "claimed: it might have been deleted under a leader",
             vec![(0, Wake), (1, A(LeaseResponse::NotFound)), (2, seen(ME, 0, "1"))],
             "wake ~5",
         ),
         (
             "claimed, and not yet long enough",
             vec![(0, Wake), (1, A(LeaseResponse::NotFound)), (2, seen(ME, 0, "1")), (31, Wake), (31, seen(ME, 0, "1"))],
-            "follow nobody, wake ~35",
+            "follow none, wake ~35",
         ),
         (
             "claimed long enough",
@@ -150,7 +150,7 @@ fn candidate_waits_and_acquires() {
             "wake ~5",
         ),
         (
-            "claimed anew: the term goes on",
+            "claimed again: the term is preserved",
             vec![(0, Wake), (1, seen(OTHER, 7, "1")), (2, Wake), (2, A(LeaseResponse::NotFound))],
             "create 7",
         ),
@@ -160,9 +160,9 @@ fn candidate_waits_and_acquires() {
             "put me/41 on 1<5",
         ),
         (
-            "the answer to its write was lost, but it was done: only time tells",
+            "a write succeeded but its response was lost: it waits",
             vec![(0, Wake), (1, seen("", 7, "1")), (6, failed()), (6, Wake), (7, seen(ME, 8, "2"))],
-            "follow nobody, wake ~10",
+            "follow none, wake ~10",
         ),
         (
             "its own name, unchanged for the duration",
@@ -178,14 +178,14 @@ fn candidate_waits_and_acquires() {
             "put me/9 on 2<5",
         ),
         (
-            "an answer slower than the tenure begins none (kubernetes#44887)",
+            "a response after the deadline starts no term (kubernetes#44887)",
             vec![(0, Wake), (1, seen("", 7, "1")), (21, seen(ME, 8, "2"))],
             "wake ~21",
         ),
         (
             "abstaining: a released Lease is left to others",
             vec![(0, Abstain(true)), (0, Wake), (1, seen("", 7, "1"))],
-            "follow nobody, wake ~4",
+            "follow none, wake ~4",
         ),
         (
             "abstaining: but not for ever",
@@ -193,7 +193,7 @@ fn candidate_waits_and_acquires() {
             "put me/8 on 1<5",
         ),
         ("nothing readable", vec![(0, Wake), (5, failed())], "wake ~5"),
-        ("nothing readable for a whole duration", vec![(26, Wake), (31, failed())], "unknown, wake ~31"),
+        ("no read succeeds for a full duration", vec![(26, Wake), (31, failed())], "unknown, wake ~31"),
         ("nothing held, nothing to release", vec![(0, EventKind::Release)], "released true, wake ~4"),
     ];
     for (name, events, expected) in rows {
@@ -205,45 +205,45 @@ fn candidate_waits_and_acquires() {
 fn a_leader_renews_and_loses() {
     use EventKind::{Release, Response as A, Wake};
     let rows: Vec<Row> = vec![
-        ("it renews without looking", vec![(5, Wake)], "put me/8 on 2<5"),
+        ("renews without reading", vec![(5, Wake)], "put me/8 on 2<5"),
         ("renewed", vec![(5, Wake), (6, seen(ME, 8, "3"))], "renewed until 25, wake 9"),
-        ("a lost answer: it looks before it writes again", vec![(5, Wake), (10, failed()), (10, Wake)], "get<5"),
+        ("reads again after a lost response", vec![(5, Wake), (10, failed()), (10, Wake)], "get<5"),
         (
-            "a lost answer, but it was done",
+            "a lost response to a successful write",
             vec![(5, Wake), (10, failed()), (10, Wake), (11, seen(ME, 8, "3"))],
             "put me/8 on 3<5",
         ),
         ("the last attempt ends with the tenure", vec![(18, Wake)], "put me/8 on 2<3"),
-        ("not renewed", vec![(5, Wake), (10, failed()), (21, Wake)], "lost: the Lease could not be renewed for 20 s"),
+        ("not renewed", vec![(5, Wake), (10, failed()), (21, Wake)], "lost: the Lease could not be renewed for 20s"),
         (
-            "paused, and woken by a good answer that comes too late",
+            "paused, then woken by a late successful response",
             vec![(5, Wake), (21, seen(ME, 8, "3"))],
-            "lost: the Lease could not be renewed for 20 s",
+            "lost: the Lease could not be renewed for 20s",
         ),
-        ("a conflict: whose write was it", vec![(5, Wake), (6, A(LeaseResponse::Conflict))], "get<5"),
+        ("reads after a conflict", vec![(5, Wake), (6, A(LeaseResponse::Conflict))], "get<5"),
         (
-            "another's",
+            "taken by another candidate",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(OTHER, 9, "4"))],
             "lost: the Lease is held by maint-b_y2",
         ),
         (
-            "somebody took the holder out",
+            "the holder was cleared",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen("", 8, "4"))],
-            "lost: the Lease is held by nobody",
+            "lost: the Lease has no holder",
         ),
         (
-            "somebody labelled it",
+            "a label was added",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(ME, 8, "4"))],
             "put me/8 on 4<5",
         ),
         (
-            "somebody changed the term",
+            "the term was changed",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(ME, 3, "4"))],
-            "lost: leaseTransitions of the Lease was changed from 8 to 3",
+            "lost: the Lease's leaseTransitions changed from 8 to 3",
         ),
         ("deleted, seen by the write", vec![(5, Wake), (6, A(LeaseResponse::NotFound))], "lost: the Lease was deleted"),
         (
-            "deleted, seen by the look",
+            "deleted, seen by the read",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, A(LeaseResponse::NotFound))],
             "lost: the Lease was deleted",
         ),
@@ -283,24 +283,24 @@ fn validates_the_timing() {
             24,
             20,
             4,
-            "election.lease_seconds (24) must be at least a quarter more than election.renew_deadline_seconds (20): two \
-             leaders at a time otherwise",
+            "election.lease_seconds (24) must be at least 25% more than election.renew_deadline_seconds (20), \
+             or two replicas could lead at once",
         ),
         (
             "too few attempts",
             30,
             20,
             7,
-            "election.renew_deadline_seconds (20) must be at least three times election.retry_seconds (7), which is at \
-             least 1: one lost request would end a run otherwise",
+            "election.retry_seconds (7) must be between 1 and a third of election.renew_deadline_seconds (20), \
+             or one lost request could end leadership",
         ),
         (
             "no pause",
             30,
             20,
             0,
-            "election.renew_deadline_seconds (20) must be at least three times election.retry_seconds (0), which is at \
-             least 1: one lost request would end a run otherwise",
+            "election.retry_seconds (0) must be between 1 and a third of election.renew_deadline_seconds (20), \
+             or one lost request could end leadership",
         ),
     ];
     for (name, lease_seconds, renew_deadline_seconds, retry_seconds, expected) in rows {

@@ -1,4 +1,4 @@
-//! What alerts fire, by the word of an Alertmanager or a Prometheus.
+//! Firing alerts, read from an Alertmanager or a Prometheus.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use serde_json::Value;
 
 use super::{FailureKind, Fields, Item, Listed, Malformed, Observation};
 
-/// An alert that fires.
+/// A firing alert.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alert {
-    /// Its labels, `alertname` among them.
+    /// The labels, including `alertname`.
     pub labels: BTreeMap<String, String>,
-    /// `startsAt`; a Prometheus does not say in its series `ALERTS`.
+    /// `startsAt`. Prometheus' `ALERTS` series does not provide it.
     pub since: Option<Timestamp>,
 }
 
@@ -23,7 +23,7 @@ impl Alert {
         self.labels.get("alertname").map_or("", String::as_str)
     }
 
-    /// One of maint itself: its name begins with the word `maint`, or label `app` is `maint`.
+    /// Whether this is one of maint's own alerts: its name starts with the word `maint`, or its `app` label is `maint`.
     #[must_use]
     pub fn is_own(&self) -> bool {
         Self::is_own_name(self.name()) || self.labels.get("app").is_some_and(|app| app == "maint")
@@ -40,7 +40,7 @@ impl Alert {
         labels: BTreeMap<String, String>,
         fields: &Fields<'_>,
     ) -> Result<BTreeMap<String, String>, Malformed> {
-        // One without a name cannot be passed over by anybody.
+        // An alert without a name could never be listed as ignored.
         match labels.get("alertname") {
             Some(name) if !name.is_empty() => Ok(labels),
             _ => Err(fields.malformed("alertname", "is missing")),
@@ -57,7 +57,7 @@ impl Alert {
         Ok(Self { labels, since: None })
     }
 
-    /// One item of an Alertmanager's list, or one sample of a Prometheus' vector.
+    /// Decodes one Alertmanager alert or one Prometheus sample.
     #[must_use]
     pub fn item(value: &Value) -> Item<Self> {
         let is_prometheus = value.get("metric").is_some();
@@ -73,12 +73,12 @@ impl Alert {
         }
     }
 
-    /// Reads the answer of an Alertmanager (`/api/v2/alerts`: a list) or a Prometheus (`/api/v1/query`: a vector).
+    /// Parses a response from an Alertmanager (`/api/v2/alerts`, a list) or a Prometheus (`/api/v1/query`, a vector).
     #[must_use]
     pub fn parse_response(server: &str, status: u16, body: &[u8], at: Timestamp) -> Listed<Self> {
         let failed = |detail: String| Observation::Failed { kind: FailureKind::Server, detail, at };
         let Ok(response) = serde_json::from_slice::<Value>(body) else {
-            return failed(format!("{server} answered {status} without JSON"));
+            return failed(format!("{server} returned {status} with a body that is not JSON"));
         };
         let success = response.get("status").and_then(Value::as_str) == Some("success");
         let vector = response.pointer("/data/resultType").and_then(Value::as_str) == Some("vector");
@@ -91,7 +91,7 @@ impl Alert {
             Some(items) if status == 200 => Observation::Known { value: items.iter().map(Self::item).collect(), at },
             _ => {
                 let why = response.get("error").or(response.get("message")).and_then(Value::as_str);
-                failed(format!("{server} answered {status}: {}", why.unwrap_or("no list of alerts")))
+                failed(format!("{server} returned {status}: {}", why.unwrap_or("expected a list of alerts")))
             }
         }
     }
@@ -116,19 +116,19 @@ mod tests {
                 Ok((1, 0)),
             ),
             ("without a name", 200, r#"[{"labels":{}}, {"labels":{"alertname":""}}, 7, {}]"#.into(), Ok((0, 4))),
-            ("odd time", 200, r#"[{"labels":{"alertname":"A"},"startsAt":"soon"}]"#.into(), Ok((0, 1))),
+            ("invalid time", 200, r#"[{"labels":{"alertname":"A"},"startsAt":"soon"}]"#.into(), Ok((0, 1))),
             ("Prometheus, none", 200, vector("[]"), Ok((0, 0))),
             ("Prometheus, one", 200, vector(r#"[{"metric":{"alertname":"A"},"value":[1,"1"]}]"#), Ok((1, 0))),
-            ("Prometheus, null", 200, vector("null"), Err("P answered 200: no list of alerts")),
+            ("Prometheus, null", 200, vector("null"), Err("P returned 200: expected a list of alerts")),
             (
                 "a matrix",
                 200,
                 r#"{"status":"success","data":{"resultType":"matrix","result":[]}}"#.into(),
-                Err("P answered 200: no list of alerts"),
+                Err("P returned 200: expected a list of alerts"),
             ),
-            ("an error", 422, r#"{"status":"error","error":"no"}"#.into(), Err("P answered 422: no")),
-            ("a list with 500", 500, "[]".into(), Err("P answered 500: no list of alerts")),
-            ("a page", 200, "<html>".into(), Err("P answered 200 without JSON")),
+            ("an error", 422, r#"{"status":"error","error":"no"}"#.into(), Err("P returned 422: no")),
+            ("a list with 500", 500, "[]".into(), Err("P returned 500: expected a list of alerts")),
+            ("a page", 200, "<html>".into(), Err("P returned 200 with a body that is not JSON")),
         ];
         for (row, status, body, expected) in rows {
             let got = match Alert::parse_response("P", status, body.as_bytes(), at) {

@@ -1,4 +1,4 @@
-//! Backups and restores of those that make them: what is at work, and on what.
+//! The backups and restores of Velero, Longhorn and CloudNativePG.
 
 use jiff::Timestamp;
 
@@ -6,12 +6,12 @@ use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
 
-/// How far one of them is.
+/// The progress of a backup or restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Progress {
-    /// The phase or state, as the API has it; empty where nobody has begun yet.
+    /// The phase or state from the API. Empty if it has not started.
     pub phase: String,
-    /// When it was begun, or asked for where it was not begun yet.
+    /// The start time, or the creation time if it has not started.
     pub since: Option<Timestamp>,
 }
 
@@ -25,7 +25,7 @@ impl Progress {
     }
 }
 
-/// One row of the table below: a kind with its progress and what it is about.
+/// Declares a backup or restore kind with its progress and subject.
 macro_rules! kinds {
     ($($(#[$doc:meta])* $name:ident: $id:ident, $group:literal, $version:literal, $kind:literal, $resource:literal,
         $namespaces:expr, $phase:literal, $begun:literal, $subject:path;)*) => {
@@ -35,9 +35,9 @@ macro_rules! kinds {
             pub struct $name {
                 /// Name, namespace, deletion.
                 pub metadata: Metadata,
-                /// How far it is.
+                /// The phase and start time.
                 pub progress: Progress,
-                /// What it is about: a volume of Longhorn, a cluster of CloudNativePG; empty where it does not say.
+                /// The Longhorn volume or CloudNativePG cluster concerned. Empty if not specified.
                 pub subject: String,
             }
 
@@ -65,7 +65,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// `backups.velero.io`; phases by its API reference (v1.17).
+    /// `backups.velero.io`, with the phases of Velero v1.17.
     VeleroBackup: VeleroBackups, "velero.io", "v1", "Backup", "backups",
         Namespaces::All, "phase", "startTimestamp", nothing;
     /// `restores.velero.io`
@@ -85,12 +85,12 @@ kinds! {
         Namespaces::All, "phase", "startedAt", cluster;
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "one of three readers with the same form")]
+#[expect(clippy::unnecessary_wraps, reason = "must match the signature of the other subject readers")]
 const fn nothing(_: &Fields<'_>, _: &Metadata) -> Result<String, Malformed> {
     Ok(String::new())
 }
 
-/// `status.volumeName`, written once it runs; before that only the label `backup-volume` tells.
+/// Reads `status.volumeName`. Before the backup runs, only the `backup-volume` label names the volume.
 fn volume(root: &Fields<'_>, metadata: &Metadata) -> Result<String, Malformed> {
     let status = root.optional_object("status")?;
     let reported = status.as_ref().map_or(Ok(None), |status| status.optional_str("volumeName"))?.unwrap_or_default();

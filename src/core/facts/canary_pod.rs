@@ -1,4 +1,4 @@
-//! The pods of the canary: how far each is, and its last words.
+//! Canary pods, with their phase and termination message.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata, Pod};
@@ -11,9 +11,9 @@ pub struct CanaryPod {
     pub metadata: Metadata,
     /// `status.phase`
     pub phase: String,
-    /// The termination message of its container; empty before its end.
+    /// The container's termination message. Empty until it terminates.
     pub output: String,
-    /// Reasons and messages of the pod and of its container, as far as there are any: why it waits or ended.
+    /// The reasons and messages of the pod and its container, which explain why it is waiting or has ended.
     pub reasons: Vec<String>,
 }
 
@@ -29,7 +29,7 @@ impl Source for CanaryPod {
         let status = root.object("status")?;
         let (mut waiting, mut terminated) = (None, None);
         for container in status.objects("containerStatuses")? {
-            // Admission may have put others beside it.
+            // Admission webhooks might have injected other containers.
             if container.str("name")? == names::CANARY
                 && let Some(state) = container.optional_object("state")?
             {

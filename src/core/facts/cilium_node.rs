@@ -1,16 +1,16 @@
-//! Cilium's kind (`cilium.io/v2`).
+//! CiliumNodes (`cilium.io/v2`).
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
 
-/// What an agent of Cilium knows of its node; it has the node's name.
+/// A Cilium agent's view of its node. It has the node's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CiliumNode {
     /// Name, deletion.
     pub metadata: Metadata,
-    /// `spec.ipam.podCIDRs`: what the agent gives its pods addresses from; empty where the IPAM mode has none (`crd`,
-    /// those of clouds), or none was given yet.
+    /// `spec.ipam.podCIDRs`: the ranges from which the agent allocates pod addresses. Empty if none is assigned yet or
+    /// the IPAM mode has none (`crd` and cloud modes).
     pub pod_cidrs: Vec<String>,
 }
 

@@ -1,7 +1,7 @@
-//! CloudNativePG's kinds (`postgresql.cnpg.io/v1`).
+//! CloudNativePG clusters (`postgresql.cnpg.io/v1`).
 //!
-//! Where its types have `omitempty`, a missing number is zero and a missing name is none: that is written at the
-//! field, and each such default is the one that stops rather than the one that lets go.
+//! Fields with `omitempty` default to zero or empty, as documented on each field. Every such default blocks a run
+//! instead of allowing it.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
@@ -9,25 +9,25 @@ use crate::api::SourceId;
 
 /// A PostgreSQL cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of its own in the API, and any of them may be set")]
+#[expect(clippy::struct_excessive_bools, reason = "they mirror independent API fields")]
 pub struct Cluster {
     /// Name, namespace, deletion.
     pub metadata: Metadata,
     /// `spec.instances`, at least 1.
     pub instances: i64,
-    /// Whether budgets keep its primary: `spec.enablePDB` (1.23; unset means true), and for a single instance no
-    /// `spec.nodeMaintenanceWindow.inProgress` either.
+    /// Whether a PodDisruptionBudget protects the primary. This needs `spec.enablePDB` (1.23, default true) and, for a
+    /// single instance, no `spec.nodeMaintenanceWindow.inProgress`.
     pub budget: bool,
-    /// It follows another cluster: `spec.replica.enabled`, or in the distributed form `spec.replica.primary` names
-    /// another cluster than this one (`spec.replica.self`, by default its own name).
+    /// Whether it replicates another cluster: `spec.replica.enabled` is set, or `spec.replica.primary` differs from
+    /// `spec.replica.self` (by default the cluster's name).
     pub replica_cluster: bool,
     /// Annotation `cnpg.io/fencedInstances` names an instance, or `*`.
     pub fenced: bool,
     /// Annotation `cnpg.io/hibernation` is `on`.
     pub hibernated: bool,
-    /// `status.readyInstances`; the API leaves zero out.
+    /// `status.readyInstances`. The API omits zero.
     pub ready_instances: i64,
-    /// `status.phase`: English text, for sentences only.
+    /// `status.phase`: free text, used only in messages.
     pub phase: String,
     /// `status.currentPrimary`; empty where there is none.
     pub current_primary: String,
@@ -38,7 +38,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// What condition Ready says; none where it is not there.
+    /// Returns the status of the Ready condition, if present.
     #[must_use]
     pub fn ready(&self) -> Option<TriState> {
         self.conditions.iter().find(|one| one.kind == "Ready").map(|one| one.status)
@@ -67,7 +67,7 @@ impl Source for Cluster {
         let annotations = root.object("metadata")?.string_map("annotations")?;
         let instances = spec.i64("instances")?;
         if instances < 1 {
-            return Err(spec.malformed("instances", format!("is {instances}, wanted at least 1")));
+            return Err(spec.malformed("instances", format!("is {instances}, expected at least 1")));
         }
         let window = spec.optional_object("nodeMaintenanceWindow")?;
         let window = window.map_or(Ok(None), |window| window.optional_bool("inProgress"))?.unwrap_or(false);

@@ -1,4 +1,4 @@
-//! Parts that many kinds share: metadata, conditions, selectors.
+//! Types that many kinds share: metadata, conditions and selectors.
 
 use std::collections::BTreeMap;
 
@@ -18,20 +18,20 @@ pub struct Metadata {
     pub uid: String,
     /// `metadata.labels`.
     pub labels: BTreeMap<String, String>,
-    /// `metadata.annotations`, only those that maint reads (see [`Metadata::KEPT_ANNOTATIONS`]).
+    /// The annotations that maint reads, see [`Metadata::RETAINED_ANNOTATIONS`].
     pub annotations: BTreeMap<String, String>,
-    /// `metadata.deletionTimestamp`: the instant from which deletion is due (after the grace period).
+    /// `metadata.deletionTimestamp`: when the grace period ends.
     pub deletion_timestamp: Option<Timestamp>,
-    /// `metadata.creationTimestamp`, by the clock of the API server, in whole seconds; none where a dump lacks it.
+    /// `metadata.creationTimestamp`, by the API server's clock, in seconds. `None` if a dump lacks it.
     pub created: Option<Timestamp>,
     /// `metadata.generation`; none where the kind has none.
     pub generation: Option<i64>,
-    /// `metadata.resourceVersion`: the guard of every write; empty where a dump lacks it.
+    /// `metadata.resourceVersion`: the precondition of every write. Empty if a dump lacks it.
     pub resource_version: String,
 }
 
 impl Metadata {
-    /// Prefixes of annotations that are kept; the others can be tens of kilobytes an object.
+    /// Prefixes of the annotations that are retained. Other annotations can take tens of kilobytes per object.
     pub const RETAINED_ANNOTATIONS: &'static [&'static str] =
         &["maint.dev/", "weave.works/kured", "k3s.io/internal-ip", "etcd.k3s.cattle.io/node-name"];
 
@@ -42,7 +42,7 @@ impl Metadata {
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
         let is_retained = |name: &str| Self::RETAINED_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
-        // A new map: one that was emptied keeps its memory.
+        // Collect into a new map, because a filtered map would keep its memory.
         let annotations =
             metadata.string_map("annotations")?.into_iter().filter(|(name, _)| is_retained(name)).collect();
         Ok(Self {
@@ -65,8 +65,8 @@ impl Metadata {
     }
 }
 
-/// Of `metadata` only who it is and whether it goes: for kinds that come by the ten thousand, where labels alone would
-/// take more memory than all that gates read.
+/// The name and deletion time of an object. Used for kinds with tens of thousands of objects, whose labels would
+/// dominate memory use.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MinimalMetadata {
     /// `metadata.name`.
@@ -91,7 +91,7 @@ impl MinimalMetadata {
     }
 }
 
-/// A map of a few texts, in the order of their keys: a tree takes half a kilobyte for its first entry.
+/// A small string map, sorted by key. A `BTreeMap` allocates about 500 bytes for its first entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SmallMap(Box<[(String, String)]>);
 
@@ -155,7 +155,7 @@ impl OwnerReference {
     }
 }
 
-/// The status of a condition. Anything else than the three words is malformed.
+/// The status of a condition. Any other value is malformed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TriState {
     /// "True"
@@ -167,7 +167,7 @@ pub enum TriState {
 }
 
 impl TriState {
-    /// The word as in the API.
+    /// Returns the API value.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -196,10 +196,10 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// Reads `conditions` of `status`.
+    /// Reads `status.conditions`.
     ///
     /// # Errors
-    /// If an entry lacks type or status, or its status is none of the three words.
+    /// If an entry lacks its type or status, or the status is invalid.
     pub fn list(status: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
         let entries = status.objects("conditions")?;
         let mut conditions = Vec::with_capacity(entries.len());
@@ -214,7 +214,7 @@ impl Condition {
             "True" => TriState::True,
             "False" => TriState::False,
             "Unknown" => TriState::Unknown,
-            other => return Err(entry.malformed("status", format!("is `{other}`, wanted True, False or Unknown"))),
+            other => return Err(entry.malformed("status", format!("is `{other}`, expected True, False or Unknown"))),
         };
         let heartbeat = entry.optional_time("lastHeartbeatTime")?;
         Ok(Self {
@@ -238,7 +238,8 @@ impl LabelSelector {
         for expression in selector.objects("matchExpressions")? {
             let operator = expression.str("operator")?;
             if !["In", "NotIn", "Exists", "DoesNotExist"].contains(&operator) {
-                return Err(expression.malformed("operator", format!("is `{operator}`, which is no known operator")));
+                return Err(expression
+                    .malformed("operator", format!("is `{operator}`, expected In, NotIn, Exists or DoesNotExist")));
             }
             expressions.push((expression.str("key")?.to_owned(), operator.to_owned(), expression.strings("values")?));
         }

@@ -1,4 +1,4 @@
-//! maint's ConfigMaps: the halt, and what must be remembered between runs.
+//! maint's ConfigMaps, which hold the halt and the state persisted between runs.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the question of a custom gate was answered with, and which questions a look has.
+//! The results of custom gates, and the evaluation of their HTTP and Prometheus responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,18 +11,19 @@ use crate::config::Settings;
 use crate::config::custom::{Cel, CustomGate, Expect, Http, PromQl};
 use crate::matrix::classify::one_line;
 
-/// Objects or samples that one gate judges at most.
+/// The maximum number of objects or samples that one gate evaluates.
 pub const MAX_ITEMS: usize = 500;
-/// Nodes up to which a look at all of them asks a gate about each.
+/// The largest cluster in which a check of all nodes evaluates a gate for each node.
 pub const MAX_NODES: usize = 20;
 
-/// By gate and node; the node is empty for a gate that names none. `NotAsked` is a dump's word that it cannot answer.
+/// Results by gate and node. The node is empty for a gate that does not use `$node`. `NotAsked` means that a dump
+/// cannot provide the result.
 pub type CustomResults = BTreeMap<(CustomId, String), Observation<CustomResult>>;
 
-/// What was not as a gate wants it; nothing where it holds.
+/// The problems that a gate found. Empty if it passes.
 pub type CustomResult = Vec<(Reason, Evidence)>;
 
-/// The gates whose answers these sources are.
+/// Returns the enabled custom gates whose results these sources provide.
 pub fn gates_for<'a>(settings: &'a Settings, sources: &BTreeSet<SourceId>) -> Vec<&'a CustomGate> {
     let is_requested = |gate: &&CustomGate| {
         let mut of_it = gate.moments.iter().filter_map(|moment| SourceId::custom_at(*moment));
@@ -31,7 +32,7 @@ pub fn gates_for<'a>(settings: &'a Settings, sources: &BTreeSet<SourceId>) -> Ve
     settings.custom.iter().filter(is_requested).collect()
 }
 
-/// An object of any kind, whole but for `metadata.managedFields`.
+/// An object of any kind, complete except for `metadata.managedFields`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AnyObject {
     /// Name, namespace, labels.
@@ -49,7 +50,7 @@ impl AnyObject {
 }
 
 impl Source for AnyObject {
-    /// Without a kind: [`Cel::row`] fills that in.
+    /// A template without a kind, which [`Cel::source_spec`] fills in.
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::CustomAtStart,
         group: "",
@@ -72,7 +73,7 @@ impl Source for AnyObject {
 }
 
 impl Cel {
-    /// The row by which its kind is listed.
+    /// Returns the source that lists the expression's kind.
     #[must_use]
     pub fn source_spec(&self) -> SourceSpec {
         let api_version = self.api_version.as_str();
@@ -88,7 +89,7 @@ impl Cel {
         }
     }
 
-    /// Whether an object of its kind is meant.
+    /// Whether the gate selects this object.
     #[must_use]
     pub fn selects(&self, metadata: &Metadata) -> bool {
         self.namespace.as_ref().is_none_or(|namespace| *namespace == metadata.namespace)
@@ -98,14 +99,14 @@ impl Cel {
 }
 
 impl Http {
-    /// Judges a response. Its body is never shown.
+    /// Evaluates a response. The body never appears in the result.
     #[must_use]
     pub fn evaluate(&self, status: u16, body: &[u8]) -> CustomResult {
         let url = one_line(self.url_without_query());
         let evidence = if status != self.status {
             Evidence::new(url, "status", status.to_string(), self.status.to_string())
         } else if !String::from_utf8_lossy(body).contains(&self.contains) {
-            Evidence::new(url, "body", "without the text", one_line(&self.contains))
+            Evidence::new(url, "body", "text not found", one_line(&self.contains))
         } else {
             return Vec::new();
         };
@@ -114,19 +115,19 @@ impl Http {
 }
 
 impl PromQl {
-    /// Judges a response of `/api/v1/query`.
+    /// Evaluates a response from `/api/v1/query`.
     ///
     /// # Errors
-    /// If it is no whole instant vector or scalar.
+    /// If the response is not a complete instant vector or scalar.
     pub fn evaluate(&self, status: u16, body: &[u8]) -> Result<CustomResult, String> {
-        let invalid = |why: &str| format!("Prometheus answered {status}: {}", one_line(why));
-        let document: Value = serde_json::from_slice(body).map_err(|_| invalid("no JSON"))?;
+        let invalid = |why: &str| format!("Prometheus returned {status}: {}", one_line(why));
+        let document: Value = serde_json::from_slice(body).map_err(|_| invalid("the body is not JSON"))?;
         if status != 200 || document["status"] != "success" {
-            return Err(invalid(document["error"].as_str().unwrap_or("no success")));
+            return Err(invalid(document["error"].as_str().unwrap_or("the query failed")));
         }
-        // This is how a store that did not answer is told: the series that would say no may be missing.
+        // This signals that a store did not respond, so failing series might be missing.
         if document["warnings"].get(0).is_some() || document["isPartial"] == true {
-            return Err(invalid(document["warnings"][0].as_str().unwrap_or("a part only")));
+            return Err(invalid(document["warnings"][0].as_str().unwrap_or("partial result")));
         }
         let result = &document["data"]["result"];
         let samples: Vec<(&Value, &Value)> = match (document["data"]["resultType"].as_str(), result.as_array()) {
@@ -135,17 +136,15 @@ impl PromQl {
             }
             (Some("vector"), Some(all)) => all.iter().map(|one| (&one["metric"], &one["value"][1])).collect(),
             (Some("scalar"), Some(_)) => vec![(&Value::Null, &result[1])],
-            _ => return Err(invalid("neither an instant vector nor a scalar")),
+            _ => return Err(invalid("expected an instant vector or a scalar")),
         };
         if samples.is_empty() && self.expect == Expect::Ones {
             return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new("the query", "samples", "0", ">= 1"))]);
         }
         let mut faults = CustomResult::new();
         for (labels, value) in samples {
-            let number: f64 = value
-                .as_str()
-                .and_then(|text| text.parse().ok())
-                .ok_or_else(|| invalid("a sample without a number"))?;
+            let number: f64 =
+                value.as_str().and_then(|text| text.parse().ok()).ok_or_else(|| invalid("a sample is not a number"))?;
             let expected = match self.expect {
                 Expect::Ones if number.total_cmp(&1.0).is_eq() => continue,
                 Expect::Ones => "1",
@@ -156,7 +155,7 @@ impl PromQl {
             let series = one_line(&format!("series {{{}}}", labels.join(",")));
             faults.push((Reason::CustomGateFalse, Evidence::new(series, "value", number.to_string(), expected)));
         }
-        // A Prometheus keeps no order, and a finding must not change by itself.
+        // Prometheus returns series in any order, and findings must be stable.
         faults.sort_by(|a, b| a.1.object.cmp(&b.1.object));
         Ok(faults)
     }
@@ -177,7 +176,7 @@ mod tests {
 
     fn outcome(expect: Expect, status: u16, body: &str) -> &'static str {
         let result = PromQl { url: String::new(), query: String::new(), expect }.evaluate(status, body.as_bytes());
-        result.map_or("error", |faults| faults.first().map_or("holds", |(reason, _)| reason.as_str()))
+        result.map_or("error", |faults| faults.first().map_or("passes", |(reason, _)| reason.as_str()))
     }
 
     #[test]
@@ -188,14 +187,14 @@ mod tests {
             |kind: &str, result: Value| json!({"status": "success", "data": {"resultType": kind, "result": result}});
         let no = "CustomGateFalse";
         let rows = [
-            (vector(&["1"; MAX_ITEMS]), "holds", no),
+            (vector(&["1"; MAX_ITEMS]), "passes", no),
             (vector(&["1"; MAX_ITEMS + 1]), "error", "error"),
             (vector(&["1", "0"]), no, no),
             (vector(&["2"]), no, no),
             (vector(&["NaN"]), no, no),
             (vector(&["yes"]), "error", "error"),
-            (vector(&[]), "CustomGateSelectorEmpty", "holds"),
-            (of_type("scalar", json!([1, "1"])), "holds", no),
+            (vector(&[]), "CustomGateSelectorEmpty", "passes"),
+            (of_type("scalar", json!([1, "1"])), "passes", no),
             (of_type("matrix", json!([])), "error", "error"),
             (of_type("vector", Value::Null), "error", "error"),
             (partial, "error", "error"),
@@ -212,7 +211,7 @@ mod tests {
         }
         assert_eq!(outcome(Expect::Nothing, 200, &"[".repeat(100_000)), "error");
         for (mutation, mutated) in mutations(&vector(&["0"])) {
-            assert_ne!(outcome(Expect::Ones, 200, &mutated.to_string()), "holds", "{mutation}");
+            assert_ne!(outcome(Expect::Ones, 200, &mutated.to_string()), "passes", "{mutation}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! DaemonSets: kured's carries its lock as an annotation, and its flags in the pod template.
+//! DaemonSets. kured's DaemonSet holds its lock in an annotation and its flags in the pod template.
 
 use std::collections::BTreeMap;
 
@@ -9,40 +9,39 @@ use crate::api::SourceId;
 /// A DaemonSet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DaemonSet {
-    /// Name, namespace and the annotations that maint reads, kured's lock among them.
+    /// Name, namespace and annotations, including kured's lock.
     pub metadata: Metadata,
     /// `status.desiredNumberScheduled`
     pub desired: i64,
     /// `status.numberReady`
     pub ready: i64,
-    /// `status.updatedNumberScheduled`: pods of the present template; 0 where it is not there, as the field is left out
-    /// when it is 0.
+    /// `status.updatedNumberScheduled`: pods with the current template. The API omits zero.
     pub updated: i64,
     /// `status.observedGeneration`
     pub observed_generation: i64,
-    /// `spec.updateStrategy.type` is `OnDelete`: pods of an older template stay until somebody deletes them. Unset means
+    /// Whether `spec.updateStrategy.type` is `OnDelete`, which keeps old pods until they are deleted. The default is
     /// RollingUpdate (DaemonSetUpdateStrategy, apps/v1).
     pub on_delete: bool,
     /// `spec.selector.matchLabels`
     pub selector: BTreeMap<String, String>,
     /// `spec.template.spec.containers`
     pub containers: Vec<Container>,
-    /// Field managers of the annotations that one is known for (`metadata.managedFields`), by the annotation's key.
+    /// The field manager of each annotation, by key, from `metadata.managedFields`.
     pub annotation_managers: BTreeMap<String, String>,
 }
 
 impl DaemonSet {
-    /// The copy of the whole object that `kubectl apply` keeps: large, and read by nobody here.
+    /// The copy of the object that `kubectl apply` stores. It is large, and maint does not read it.
     const LAST_APPLIED: &'static str = "kubectl.kubernetes.io/last-applied-configuration";
 
-    /// No pod of another template, and the status is that of the present generation.
+    /// Whether all pods have the current template and the status is up to date.
     #[must_use]
     pub fn is_rolled_out(&self) -> bool {
         self.metadata.generation == Some(self.observed_generation) && self.updated == self.desired
     }
 }
 
-/// A container of a template or a pod, as far as its command line goes.
+/// The command line, environment and mounts of a container.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Container {
     /// `name`
@@ -53,11 +52,11 @@ pub struct Container {
     pub command: Vec<String>,
     /// `args`
     pub args: Vec<String>,
-    /// `env` in order; none where the value comes from elsewhere (`valueFrom`).
+    /// `env` in order. The value is `None` if it comes from `valueFrom`.
     pub env: Vec<(String, Option<String>)>,
     /// Names of the variables of `env` whose value is the node's name (`fieldRef` of `spec.nodeName`).
     pub node_name_env: Vec<String>,
-    /// Names of what `envFrom` takes variables from, as `ConfigMap x` and `Secret y`: maint reads neither.
+    /// The `envFrom` sources, as `ConfigMap x` or `Secret y`. maint does not read them.
     pub env_from: Vec<String>,
     /// `volumeMounts`
     pub mounts: Vec<Mount>,
@@ -126,7 +125,7 @@ impl Source for DaemonSet {
         let strategy = root.object("spec")?.optional_object("updateStrategy")?;
         let strategy = strategy.map_or(Ok(None), |strategy| strategy.optional_str("type"))?;
         let mut metadata = Metadata::of(root)?;
-        // All of them: a flag of kured says under which key its lock is, and a lock that was left out would look free.
+        // Retain all annotations. The lock's key is configurable, and a dropped lock would appear free.
         metadata.annotations = root.object("metadata")?.string_map("annotations")?;
         metadata.annotations.remove(Self::LAST_APPLIED);
         Ok(Self {
@@ -186,7 +185,7 @@ mod tests {
             }]}}},
             "status": {"desiredNumberScheduled": 3, "numberReady": 3, "updatedNumberScheduled": 2, "observedGeneration": 4},
         });
-        let Item::Good(found) = DaemonSet::item(&document) else { panic!("it can be understood") };
+        let Item::Good(found) = DaemonSet::item(&document) else { panic!("a valid object") };
         assert_eq!(found.metadata.annotations, BTreeMap::from([("example.com/lock".to_owned(), "x".to_owned())]));
         assert_eq!(found.annotation_managers.get("example.com/lock").map(String::as_str), Some("kubectl-annotate"));
         assert_eq!((found.updated, found.is_rolled_out()), (2, false));

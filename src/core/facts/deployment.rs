@@ -1,4 +1,4 @@
-//! Deployments of the DNS namespace: CoreDNS and what scales it.
+//! Deployments in the DNS namespace: CoreDNS and its autoscaler.
 
 use std::collections::BTreeMap;
 
@@ -19,9 +19,9 @@ pub struct Deployment {
     pub images: Vec<String>,
     /// `status.observedGeneration`
     pub observed_generation: Option<i64>,
-    /// `status.updatedReplicas`; the API leaves zero out.
+    /// `status.updatedReplicas`. The API omits zero.
     pub updated_replicas: i64,
-    /// `status.readyReplicas`; the API leaves zero out.
+    /// `status.readyReplicas`. The API omits zero.
     pub ready_replicas: i64,
 }
 

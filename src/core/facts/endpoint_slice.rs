@@ -1,4 +1,4 @@
-//! EndpointSlices: who is ready behind a Service (KEP-752, KEP-1672).
+//! EndpointSlices, which list the endpoints of a Service and their readiness (KEP-752, KEP-1672).
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
@@ -35,7 +35,7 @@ pub struct Endpoint {
 }
 
 impl EndpointSlice {
-    /// The row of the slices behind webhooks; [`crate::gates::follow_up`] narrows it.
+    /// The source for the slices of webhook Services. [`crate::gates::follow_up`] narrows it.
     pub const OF_WEBHOOKS: SourceSpec =
         SourceSpec { id: SourceId::WebhookEndpoints, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
 }

@@ -1,32 +1,32 @@
-//! Flux's kinds that apply manifests and charts (`kustomize.toolkit.fluxcd.io/v1`, `helm.toolkit.fluxcd.io/v2`).
+//! Flux Kustomizations and HelmReleases (`kustomize.toolkit.fluxcd.io/v1`, `helm.toolkit.fluxcd.io/v2`).
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
 use crate::api::SourceId;
 
-/// What both kinds say of themselves (kstatus).
+/// The kstatus fields that both kinds share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FluxObject {
     /// Name, namespace, labels, generation, deletion.
     pub metadata: Metadata,
     /// `spec.suspend`: unset means false (KustomizationSpec, HelmReleaseSpec).
     pub suspended: bool,
-    /// `status.observedGeneration`; none before the controller looked at it.
+    /// `status.observedGeneration`. `None` until the controller has seen the object.
     pub observed_generation: Option<i64>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
 
-/// How it stands with one of them.
+/// The reconciliation state of a Flux object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FluxState<'a> {
-    /// Ready, and of the present specification.
+    /// Ready at the current generation.
     Ready,
-    /// Nobody reconciles it until a person says so.
+    /// Not reconciled until a user resumes it.
     Suspended,
-    /// It is at work, or a change was not looked at yet.
+    /// A reconciliation is in progress, or a change has not been observed yet.
     Reconciling(Option<&'a Condition>),
-    /// The last try failed, or it has given up.
+    /// The last attempt failed, or the object is stalled.
     Failing(&'a Condition),
 }
 
@@ -47,8 +47,8 @@ impl FluxObject {
         self.conditions.iter().find(|one| one.kind == kind)
     }
 
-    /// How it stands. One that is suspended says nothing of now by its conditions; one whose generation is not the
-    /// observed one says nothing of its present specification.
+    /// Returns the reconciliation state. Conditions are outdated if the object is suspended or its generation has not
+    /// been observed.
     #[must_use]
     pub fn state(&self) -> FluxState<'_> {
         let ready = self.condition("Ready");

@@ -17,7 +17,7 @@ pub struct HorizontalPodAutoscaler {
     pub max_replicas: i64,
     /// `status.observedGeneration`
     pub observed_generation: Option<i64>,
-    /// `status.currentReplicas`; the API leaves zero out.
+    /// `status.currentReplicas`. The API omits zero.
     pub current_replicas: i64,
     /// `status.conditions`
     pub conditions: Vec<Condition>,

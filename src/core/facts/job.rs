@@ -1,4 +1,4 @@
-//! Jobs (`batch/v1`): what installs charts and upgrades nodes.
+//! Jobs (`batch/v1`), including those that install charts and upgrade nodes.
 
 use jiff::Timestamp;
 
@@ -13,7 +13,7 @@ pub struct Job {
     pub metadata: Metadata,
     /// `spec.suspend`; unset means false (JobSpec, batch/v1).
     pub suspended: bool,
-    /// `status.active`: pods that are pending or running; the API leaves zero out.
+    /// `status.active`: pending and running pods. The API omits zero.
     pub active: i64,
     /// `status.startTime`; reset when it is suspended.
     pub started: Option<Timestamp>,
@@ -22,15 +22,14 @@ pub struct Job {
 }
 
 impl Job {
-    /// It has ended, in whatever way: condition `Complete` or `Failed` is True, and neither is ever taken back (job
-    /// controller, batch/v1).
+    /// Whether the `Complete` or `Failed` condition is True. The Job controller never reverts either.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         let ends = |one: &Condition| matches!(one.kind.as_str(), "Complete" | "Failed") && one.status == TriState::True;
         self.conditions.iter().any(ends)
     }
 
-    /// It has a pod, or will have one without anybody's doing: also before its first pod, and between two tries.
+    /// Whether the Job has a pod or will create one. This includes the time before its first pod and between retries.
     #[must_use]
     pub fn is_in_progress(&self) -> bool {
         !self.is_finished() && (!self.suspended || self.active > 0)

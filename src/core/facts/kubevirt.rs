@@ -20,12 +20,13 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
     }
 }
 
-/// A running virtual machine (`virtualmachineinstances`); a stopped one has none.
+/// A running virtual machine (`virtualmachineinstances`). A stopped one has no instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Instance {
     /// Name, namespace, deletion.
     pub metadata: Metadata,
-    /// `spec.evictionStrategy`: None, LiveMigrate, LiveMigrateIfPossible or External; none means the cluster's.
+    /// `spec.evictionStrategy`: None, LiveMigrate, LiveMigrateIfPossible or External. If unset, the cluster default
+    /// applies.
     pub eviction_strategy: Option<String>,
     /// `status.phase`: Pending, Scheduling, Scheduled, Running, Succeeded, Failed ...; empty for a new one.
     pub phase: String,
@@ -49,19 +50,19 @@ pub struct MigrationState {
 }
 
 impl Instance {
-    /// It has ended, and only its object is left.
+    /// Whether the instance has succeeded or failed.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }
 
-    /// What condition LiveMigratable says; none where it is not there.
+    /// Returns the LiveMigratable condition, if present.
     #[must_use]
     pub fn live_migratable(&self) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == "LiveMigratable")
     }
 
-    /// Whether it can be moved while it runs.
+    /// Whether the instance can be live-migrated.
     #[must_use]
     pub fn can_migrate(&self) -> bool {
         self.live_migratable().is_some_and(|condition| condition.status == TriState::True)
@@ -104,19 +105,19 @@ impl Source for Instance {
     }
 }
 
-/// A wish to move a virtual machine (`virtualmachineinstancemigrations`).
+/// A request to migrate a virtual machine (`virtualmachineinstancemigrations`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Migration {
     /// Name, namespace, creation.
     pub metadata: Metadata,
     /// `spec.vmiName`
     pub instance: String,
-    /// `status.phase`; empty before anybody looked at it.
+    /// `status.phase`. Empty until the controller has seen the object.
     pub phase: String,
 }
 
 impl Migration {
-    /// It is over, well or badly.
+    /// Whether the migration has succeeded or failed.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
@@ -137,12 +138,12 @@ impl Source for Migration {
     }
 }
 
-/// KubeVirt's own configuration (`kubevirts`): one object in a cluster.
+/// KubeVirt's configuration (`kubevirts`). A cluster has one such object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubeVirt {
     /// Name, namespace.
     pub metadata: Metadata,
-    /// `spec.configuration.evictionStrategy`: what counts for virtual machines that do not say; unset means None.
+    /// `spec.configuration.evictionStrategy`: the default for virtual machines. Unset means None.
     pub eviction_strategy: String,
 }
 

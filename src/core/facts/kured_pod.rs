@@ -1,15 +1,14 @@
-//! The pods that run kured, on all nodes: what a running process was started with counts, not what the template says.
+//! kured's pods on all nodes. maint reads flags from the running pods, which can differ from the template.
 //!
-//! Which pods these are is known from the DaemonSets alone: kured's manifest labels them `name=kured`, its chart
-//! `app.kubernetes.io/name=kured` (or what `nameOverride` says), older charts `app=kured`, and one selector cannot join
-//! two keys. So the DaemonSets that run kured are read first, and the pods are listed in their namespaces with their own
-//! selectors: exact for every installation, and no list of all pods of the cluster.
+//! No single selector matches every installation: kured's manifest uses `name=kured`, its chart
+//! `app.kubernetes.io/name=kured` (or `nameOverride`), and older charts `app=kured`. maint therefore reads the
+//! DaemonSets first and lists pods with their selectors, which avoids listing all pods in the cluster.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Container, Fields, Malformed, Metadata, TriState};
 use crate::api::SourceId;
 
-/// A pod of kured.
+/// A kured pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KuredPod {
     /// Name, namespace, uid, labels, deletion.
@@ -26,14 +25,14 @@ pub struct KuredPod {
     pub ip: Option<String>,
     /// Restart counts of `status.containerStatuses` by container name.
     pub restarts: Vec<(String, i64)>,
-    /// Label `controller-revision-hash`, which the DaemonSet controller gives each pod: the revision of its template.
+    /// The `controller-revision-hash` label, which identifies the pod's template revision.
     pub revision: Option<String>,
-    /// Name of the DaemonSet that controls it; none for a pod of anything else.
+    /// Name of the controlling DaemonSet, if any.
     pub daemon_set: Option<String>,
 }
 
 impl KuredPod {
-    /// Condition Ready is True, it runs, and it is not being deleted.
+    /// Whether the pod is Running, Ready and not terminating.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.phase == "Running"
@@ -41,7 +40,7 @@ impl KuredPod {
             && self.conditions.iter().any(|one| one.kind == "Ready" && one.status == TriState::True)
     }
 
-    /// Succeeded or Failed: it runs no more.
+    /// Whether the phase is Succeeded or Failed.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
@@ -114,7 +113,7 @@ mod tests {
 
     #[test]
     fn decodes_a_running_pod() {
-        let Item::Good(pod) = KuredPod::item(&document()) else { panic!("it can be understood") };
+        let Item::Good(pod) = KuredPod::item(&document()) else { panic!("a valid object") };
         assert_eq!((pod.node_name.as_deref(), pod.ip.as_deref()), (Some("worker2"), Some("10.42.1.9")));
         assert_eq!((pod.revision.as_deref(), pod.daemon_set.as_deref()), (Some("6f5d"), Some("kured")));
         assert_eq!(pod.restarts, [("kured".to_owned(), 3)]);

@@ -1,4 +1,4 @@
-//! Leases: a kubelet renews its own every ten seconds; a component's tells whether it is alive.
+//! Leases. Each kubelet renews its Lease every ten seconds, and a component's Lease shows whether it is alive.
 
 use jiff::Timestamp;
 

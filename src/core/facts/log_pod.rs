@@ -1,22 +1,22 @@
-//! Whose log probe `pod-log` asks for: one running container on each node.
+//! Selects one running container on each node for the `pod-log` probe.
 
 use std::collections::BTreeMap;
 
 use crate::api::SourceId;
 use crate::facts::{Fields, Listed, Malformed, Metadata, Node, OwnerReference, Pod, Source, SourceSpec};
 
-/// A pod, as far as it matters for its log.
+/// The parts of a pod that a log request needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogPod {
     name: String,
     node: Option<String>,
-    /// Its first container that runs; none while the pod is being deleted.
+    /// The first running container, or `None` if the pod is being deleted.
     container: Option<String>,
     of_daemon_set: bool,
 }
 
 impl Source for LogPod {
-    /// A part of the matrix, and no source of its own: no gate reads it.
+    /// Part of the matrix source. No gate reads it directly.
     const SPEC: SourceSpec = SourceSpec { id: SourceId::Matrix, ..Pod::OTHERS };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
@@ -37,7 +37,7 @@ impl Source for LogPod {
     }
 }
 
-/// The log that stands for a node.
+/// The container whose log is requested to probe a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Log<'a> {
     /// The pod's namespace.
@@ -46,11 +46,11 @@ pub struct Log<'a> {
     pub pod: &'a str,
     /// Its container.
     pub container: &'a str,
-    /// The node's present boot: an answer says nothing of another one.
+    /// The node's current boot ID. A result applies only to that boot.
     pub boot_id: &'a str,
 }
 
-/// The logs of all nodes that have one.
+/// The selected container of each node that has one.
 #[derive(Debug, Clone)]
 pub struct Logs<'a> {
     namespace: &'a str,
@@ -58,7 +58,8 @@ pub struct Logs<'a> {
 }
 
 impl<'a> Logs<'a> {
-    /// Chooses among the pods of a namespace: a DaemonSet's first, since no drain takes it away, then by name.
+    /// Selects pods from a namespace. DaemonSet pods are preferred because they survive a drain. Ties are broken by
+    /// name.
     #[must_use]
     pub fn choose(namespace: &'a str, pods: &'a Listed<LogPod>, nodes: &'a Listed<Node>) -> Self {
         let boots: BTreeMap<&str, &str> =
@@ -76,12 +77,14 @@ impl<'a> Logs<'a> {
         Self { namespace, by_node }
     }
 
-    /// The log of a node.
+    /// The selected container of a node.
     ///
     /// # Errors
-    /// Why it has none, for people.
+    /// Returns a message for the user if the node has none.
     pub fn of(&self, node: &str) -> Result<Log<'a>, String> {
-        let none = || format!("no pod of namespace {} runs on {node}; deploy/pod-log puts one there", self.namespace);
+        let none = || {
+            format!("no pod in namespace {} is running on {node}; apply deploy/pod-log to create one", self.namespace)
+        };
         self.by_node.get(node).copied().ok_or_else(none)
     }
 }

@@ -1,7 +1,7 @@
 //! Longhorn's kinds (`longhorn.io/v1beta2`, the only version served since 1.10).
 //!
-//! What its controllers always write (no `omitempty` in longhorn-manager's types) must be there; maps, lists and
-//! what younger releases added may be null or missing.
+//! Fields that Longhorn always writes (no `omitempty` in longhorn-manager) are required. Maps, lists and fields from
+//! newer releases can be null or missing.
 
 mod system;
 
@@ -31,17 +31,17 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
 
 /// A volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of its own in the API")]
+#[expect(clippy::struct_excessive_bools, reason = "they mirror independent API fields")]
 pub struct Volume {
     /// Name, deletion.
     pub metadata: MinimalMetadata,
     /// `spec.numberOfReplicas`
     pub number_of_replicas: i64,
-    /// `spec.size`: bytes, a number written as text in the API.
+    /// `spec.size` in bytes. The API stores it as a string.
     pub size: i64,
     /// `spec.accessMode`: rwo, rwx or rwop; empty if not set.
     pub access_mode: String,
-    /// `spec.migratable`: rwx only so that a virtual machine can move, with no share manager; absent means false.
+    /// `spec.migratable`: the volume is rwx only for live migration and has no share manager. Absent means false.
     pub migratable: bool,
     /// `spec.dataEngine`, in 1.5 `spec.backendStoreDriver`: v1 or v2; empty before.
     pub data_engine: String,
@@ -49,7 +49,7 @@ pub struct Volume {
     pub data_layout: String,
     /// `spec.Standby`: a disaster-recovery volume; absent means false.
     pub standby: bool,
-    /// `spec.replicaSoftAntiAffinity`: enabled, disabled or ignored (the setting of that name counts); empty before 1.4.
+    /// `spec.replicaSoftAntiAffinity`: enabled, disabled, or ignored (use the global setting). Empty before 1.4.
     pub soft_anti_affinity: String,
     /// `spec.migrationNodeID`; empty when not migrating.
     pub migration_node: String,
@@ -65,17 +65,17 @@ pub struct Volume {
     pub switchover_state: String,
     /// `status.shareState` of a shared (rwx) volume: running, starting, stopping, stopped, error or unknown; empty for others.
     pub share_state: String,
-    /// `status.restoreRequired`: it is to be filled from a backup.
+    /// `status.restoreRequired`: the volume must be restored from a backup.
     pub restore_required: bool,
-    /// `status.expansionRequired`: it grows when it is attached next.
+    /// `status.expansionRequired`: the volume expands when it is next attached.
     pub expansion_required: bool,
-    /// `status.kubernetesStatus`: namespace and name of the claim, for sentences.
+    /// `namespace/name` of the claim from `status.kubernetesStatus`, used in messages.
     pub claim: Option<String>,
     /// `status.kubernetesStatus.pvName`: its PersistentVolume; empty if it has none.
     pub persistent_volume: String,
     /// `metadata.creationTimestamp`
     pub created: Option<Timestamp>,
-    /// Of `status.conditions` Scheduled and Restore; types changed case between releases.
+    /// The Scheduled and Restore conditions. The case of their types differs between releases.
     pub conditions: Vec<Condition>,
 }
 
@@ -123,14 +123,15 @@ impl Volume {
     /// `spec.dataLayout.type` of an erasure-coded volume.
     pub const SHARDED: &'static str = "sharded";
 
-    /// The condition of a type. 1.5 wrote `scheduled` and `restore`, 1.6 renamed them: case does not matter.
+    /// Returns a condition by type, ignoring case. Longhorn 1.5 wrote `scheduled` and `restore`, and 1.6 capitalized
+    /// them.
     #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind.eq_ignore_ascii_case(kind))
     }
 }
 
-/// The conditions of these types, in whatever case. All must be readable.
+/// Returns the conditions of these types, ignoring case. All conditions must be valid.
 fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Malformed> {
     let mut all = Condition::list(status)?;
     all.retain(|condition| kinds.iter().any(|kind| condition.kind.eq_ignore_ascii_case(kind)));
@@ -142,34 +143,34 @@ fn text(from: &Fields<'_>, key: &str) -> Result<String, Malformed> {
     Ok(from.optional_str(key)?.unwrap_or_default().to_owned())
 }
 
-/// A number of bytes, which Longhorn writes as text (`json:",string"`).
+/// Reads a byte count, which Longhorn stores as a string (`json:",string"`).
 fn bytes(from: &Fields<'_>, key: &str) -> Result<Option<i64>, Malformed> {
     let Some(text) = from.optional_str(key)? else { return Ok(None) };
-    let number = text.parse().map_err(|_| from.malformed(key, format!("is `{text}`, wanted a number of bytes")))?;
+    let number = text.parse().map_err(|_| from.malformed(key, format!("is `{text}`, expected a number of bytes")))?;
     Ok(Some(number))
 }
 
-/// At least one: Longhorn's webhook admits 1 to 20. A sharded volume has none and is not judged by replicas.
+/// Reads the replica count, which Longhorn's webhook limits to 1 to 20. A sharded volume has no replicas and is exempt.
 fn number_of_replicas(spec: &Fields<'_>, data_layout: &str) -> Result<i64, Malformed> {
     let desired = spec.i64("numberOfReplicas")?;
     if desired < 1 && data_layout != Volume::SHARDED {
-        return Err(spec.malformed("numberOfReplicas", format!("is {desired}, wanted at least 1")));
+        return Err(spec.malformed("numberOfReplicas", format!("is {desired}, expected at least 1")));
     }
     Ok(desired)
 }
 
-/// In `spec` since 1.6, in `status` before 1.10: always written in one of them.
+/// The field is in `spec` since 1.6 and in `status` before 1.10, so one of them is always set.
 fn eviction_requested(spec: &Fields<'_>, status: Option<&Fields<'_>>) -> Result<bool, Malformed> {
     let desired = spec.optional_bool("evictionRequested")?;
     let old = status.map_or(Ok(None), |status| status.optional_bool("evictionRequested"))?;
     match (desired, old) {
-        (None, None) => Err(spec.malformed("evictionRequested", "is missing, in status too")),
+        (None, None) => Err(spec.malformed("evictionRequested", "is missing from both spec and status")),
         (desired, old) => Ok(desired == Some(true) || old == Some(true)),
     }
 }
 
-/// A time that Longhorn always writes, with `""` for "not set": a replica without the key is not understood, since
-/// "never failed" must not be read out of a gap.
+/// Reads a time that Longhorn always writes, using `""` for unset. A missing key is malformed, so that it is not
+/// mistaken for "never failed".
 fn required_time(from: &Fields<'_>, key: &str) -> Result<Option<Timestamp>, Malformed> {
     from.str(key)?;
     from.optional_time(key)
@@ -194,11 +195,12 @@ pub struct Replica {
     pub healthy_at: Option<Timestamp>,
     /// `spec.failedAt`: set on failure, cleared before a rebuild.
     pub failed_at: Option<Timestamp>,
-    /// `spec.lastHealthyAt` or `spec.lastFailedAt` (1.7) is set: it was in use once. Never cleared, so no health.
+    /// Whether `spec.lastHealthyAt` or `spec.lastFailedAt` (1.7) is set. They are never cleared, so they show past use
+    /// and not health.
     pub was_used: bool,
     /// `spec.diskID`; empty while unscheduled.
     pub disk: String,
-    /// `spec.evictionRequested` (1.6), or the same in `status` (before 1.10): it is to be moved elsewhere.
+    /// `spec.evictionRequested` (since 1.6) or `status.evictionRequested` (before 1.10): the replica must move.
     pub eviction_requested: bool,
 }
 
@@ -234,11 +236,11 @@ pub struct Engine {
     pub replica_addresses: SmallMap,
     /// `status.currentState`: running, stopped, error ...; empty before the first report.
     pub current_state: String,
-    /// `status.currentSize`: bytes, a number written as text in the API; none before the first report.
+    /// `status.currentSize` in bytes, stored as a string in the API. `None` before the first report.
     pub current_size: Option<i64>,
     /// `status.isExpanding`; none before the first report (it is always written afterwards).
     pub is_expanding: Option<bool>,
-    /// `status.rebuildStatus` by replica address: is it rebuilding, and its progress in percent.
+    /// `status.rebuildStatus`: the rebuild state of each replica address.
     pub rebuilds: Vec<Rebuild>,
     /// `status.restoreStatus`: addresses that are restoring.
     pub restoring: Vec<String>,
@@ -255,7 +257,7 @@ pub struct Rebuild {
     pub address: String,
     /// `isRebuilding`
     pub is_rebuilding: bool,
-    /// `progress`, in percent; none if not told.
+    /// `progress` in percent, if reported.
     pub progress: Option<i64>,
 }
 

@@ -1,4 +1,4 @@
-//! maint's own records and reports, as far as the gates read them.
+//! The fields of Maintenances and MaintenanceReports that gates read.
 
 use std::collections::BTreeSet;
 
@@ -8,42 +8,42 @@ use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Strategy, Trigger, Verdict, names};
 
-/// A record of maintaining one node.
+/// A Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Maintenance {
     /// Name and uid.
     pub metadata: Metadata,
     /// `spec.nodeName`
     pub node_name: String,
-    /// `status.phase`; no status means Pending, since creating a record drops it.
+    /// `status.phase`. A missing status means Pending, because the API drops the status on creation.
     pub phase: Lenient<Phase>,
-    /// `status.window.opening`: the opening of a window that an unattended run began in.
+    /// `status.window.opening`: the window occurrence in which an unattended run started.
     pub occurrence: Option<String>,
-    /// `metadata.creationTimestamp`, the age of the wish; none in a dump that was made without it.
+    /// `metadata.creationTimestamp`: when the run was requested. `None` if a dump lacks it.
     pub created: Option<Timestamp>,
     /// `spec.trigger`: `manual` or `unattended`.
     pub trigger: Lenient<Trigger>,
-    /// `spec.scope`: why.
+    /// `spec.scope`
     pub scope: String,
-    /// `spec.action`: who makes the node go down.
+    /// `spec.action`: what performs the reboot.
     pub action: Lenient<Action>,
-    /// `spec.strategy`: a stronger one than the scope's, if a person chose one.
+    /// `spec.strategy`: a user's choice of a stronger strategy than the scope's.
     pub strategy: Option<Lenient<Strategy>>,
-    /// Whether gates stop it (`status.blockedSince` is set): it is not its turn that it waits for.
+    /// Whether gates block the run (`status.blockedSince` is set), as opposed to it waiting for its turn.
     pub blocked: bool,
-    /// `status.outcome`: why it ended or waits; empty where it does not say.
+    /// `status.outcome`: why the run ended or is waiting. Empty if unset.
     pub outcome: String,
-    /// `status.stepStartedAt`: since when it is in its phase.
+    /// `status.stepStartedAt`: when the current phase started.
     pub step_started: Option<Timestamp>,
     /// `status.heldAt`: when it was last held.
     pub held_at: Option<Timestamp>,
-    /// Of a wish, `status.findings` that say since when: gate, reason and first object, and that time.
+    /// For a pending run, the start time of each finding, keyed by gate, reason and first object.
     pub waits_since: Vec<((String, String, String), Timestamp)>,
     /// The namespaces of `status.workloads`.
     pub workload_namespaces: BTreeSet<String>,
 }
 
-/// One of `status.findings`. It only dates what is found anyway, so that an odd one is passed over.
+/// Reads the key and start time of a stored finding. An invalid one is skipped, because it only supplies a date.
 fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Timestamp)> {
     let object = finding.objects("evidence").ok()?.first()?.str("object").ok()?;
     let key = (finding.str("gate").ok()?.to_owned(), finding.str("reason").ok()?.to_owned(), object.to_owned());
@@ -51,8 +51,8 @@ fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Time
 }
 
 impl Maintenance {
-    /// Whether its node counts as unavailable: from Cordoning to Settling, or Held. Pending is not in flight, and
-    /// a phase that this version does not know is taken for one that is.
+    /// Whether the run makes its node count as unavailable. Every phase except Pending and the terminal ones does,
+    /// including phases unknown to this version.
     #[must_use]
     pub fn in_flight(&self) -> bool {
         self.phase.get().ok().is_none_or(Phase::is_in_flight)
@@ -119,14 +119,14 @@ pub struct MaintenanceReport {
     pub verdict: Option<String>,
     /// `status.message`: the verdict line; empty while there is none.
     pub message: String,
-    /// `spec.accepted.by`, where that was said of the present round.
+    /// `spec.accepted.by`, if the acceptance is for the current round.
     pub accepted_by: Option<String>,
-    /// `status.check.routine`: it is only about workers that joined.
+    /// `status.check.routine`: the only change is that workers joined.
     pub routine: bool,
 }
 
 impl MaintenanceReport {
-    /// A post-check or a sweep that is not clear.
+    /// Whether this is a post-check or sweep that is not clear.
     #[must_use]
     pub fn is_open(&self) -> bool {
         matches!(self.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))

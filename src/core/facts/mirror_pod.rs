@@ -1,17 +1,18 @@
-//! Mirror pods, by which kubelets show their static pods in the API.
+//! Mirror pods, which represent static pods in the API.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, OwnerReference, Pod};
 use crate::api::SourceId;
 
-/// An entry of a pod list: the pod if it mirrors a static pod. The API cannot select these, so other pods are dropped here.
+/// An entry of a pod list, retained only if it is a mirror pod. The API cannot select mirror pods, so others are
+/// dropped while decoding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MirrorPod(pub Option<Box<Pod>>);
 
 impl MirrorPod {
     /// The namespace and label that kubeadm, RKE2 and Talos give the static pods of the control plane.
     pub const CONTROL_PLANE_SELECTION: (&'static str, &'static str) = ("kube-system", "tier=control-plane");
-    /// The row of those pods; [`crate::gates::follow_up`] narrows it.
+    /// The source for those pods. [`crate::gates::follow_up`] narrows it.
     pub const CONTROL_PLANE: SourceSpec = SourceSpec { id: SourceId::ControlPlanePods, ..Self::SPEC };
 }
 

@@ -19,21 +19,21 @@ pub struct Node {
     pub boot_id: String,
     /// `status.nodeInfo.kernelVersion`
     pub kernel_version: String,
-    /// What `status.nodeInfo` says about the distribution.
+    /// The distribution, derived from `status.nodeInfo`.
     pub distribution: Distribution,
     /// `status.addresses` of type InternalIP.
     pub internal_ips: Vec<String>,
     /// `status.addresses` of type ExternalIP.
     pub external_ips: Vec<String>,
-    /// `spec.podCIDRs`: what its pods may have addresses of, one a family; empty where nobody gives node CIDRs.
+    /// `spec.podCIDRs`, one per address family. Empty if the cluster does not allocate node CIDRs.
     pub pod_cidrs: Vec<String>,
-    /// `status.allocatable`; none where it is missing or cannot be understood.
+    /// `status.allocatable`. `None` if it is missing or invalid.
     pub allocatable: Option<Resources>,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
 }
 
-/// The distributions whose datastore follows from their name.
+/// Kubernetes distributions that imply a particular datastore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Distribution {
     /// The kubelet's version has `+k3s`.
@@ -75,7 +75,7 @@ impl Node {
         [self.internal_ips.as_slice(), self.external_ips.as_slice()].concat()
     }
 
-    /// Whether it is cordoned, by the field or by the taint that the controllers keep beside it.
+    /// Whether the node is cordoned, by `spec.unschedulable` or by the accompanying taint.
     #[must_use]
     pub fn is_cordoned(&self) -> bool {
         self.unschedulable || self.taints.iter().any(|taint| taint.key == Self::UNSCHEDULABLE_TAINT)
@@ -87,7 +87,7 @@ impl Node {
         self.metadata.labels.contains_key(names::LABEL_CONTROL_PLANE)
     }
 
-    /// Whether it is labelled as an etcd member.
+    /// Whether the node is labeled as an etcd member.
     #[must_use]
     pub fn is_etcd(&self) -> bool {
         self.metadata.labels.contains_key(names::LABEL_ETCD)

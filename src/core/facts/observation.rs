@@ -1,32 +1,32 @@
-//! What a source said: known, absent, failed, or not asked.
+//! The result of reading a source: known, absent, failed or not requested.
 
 use jiff::Timestamp;
 
-/// The answer of one source.
+/// The result of reading one source.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub enum Observation<T> {
-    /// This input cannot answer, or nothing asked.
+    /// The source was not requested, or this input cannot provide it.
     #[default]
     NotAsked,
     /// Read completely.
     Known {
         /// What was read.
         value: T,
-        /// When the answer was asked for (the earlier end of the request).
+        /// When the request started.
         at: Timestamp,
     },
-    /// The API says that the kind does not exist here.
+    /// The API server does not serve this kind.
     Absent {
-        /// When the API said so.
+        /// When this was observed.
         at: Timestamp,
     },
-    /// Could not be read: nothing is known, and nothing may be assumed.
+    /// The source could not be read, so nothing can be assumed about it.
     Failed {
-        /// In what way.
+        /// The kind of failure.
         kind: FailureKind,
-        /// The error's text.
+        /// The error message.
         detail: String,
-        /// When.
+        /// When the read failed.
         at: Timestamp,
     },
 }
@@ -55,8 +55,9 @@ impl<T> Observation<T> {
 }
 
 impl<T> Observation<Vec<Item<T>>> {
-    /// The items that could be decoded; empty when nothing is known. For look-ups that only add a name to a
-    /// sentence; a judgement reads through `Draft::read`, which does not forget the bad ones.
+    /// Returns the items that were decoded, or nothing if the list is unknown.
+    ///
+    /// Use this only to enrich messages. Gates decide through `Draft::read`, which reports malformed items.
     pub fn good(&self) -> impl Iterator<Item = &T> {
         self.known().into_iter().flatten().filter_map(|item| match item {
             Item::Good(value) => Some(value),
@@ -70,13 +71,13 @@ crate::api::names! {
     FailureKind, "failure kind", {
         /// The API refused: 401 or 403.
         Forbidden = "forbidden",
-        /// No answer in time.
+        /// The request timed out.
         Timeout = "timeout",
-        /// No connection, TLS, or a cut one.
+        /// A connection or TLS failure, or a dropped connection.
         Transport = "transport",
-        /// The server answered with an error, or with something that is no list.
+        /// The server returned an error, or a body that is not a list.
         Server = "server",
-        /// Some pages or parts were read, others not.
+        /// Only some pages or parts could be read.
         Partial = "partial",
     }
 }
@@ -86,7 +87,7 @@ crate::api::names! {
 pub enum Item<T> {
     /// Decoded.
     Good(T),
-    /// Not understood.
+    /// Could not be decoded.
     Malformed(Malformed),
 }
 
@@ -98,6 +99,6 @@ pub struct Malformed {
     pub object: String,
     /// Path of the field.
     pub path: String,
-    /// What is wrong: `is missing`, `is a number, wanted text` ...
+    /// The problem, such as `is missing` or `is a number, expected a string`.
     pub problem: String,
 }

@@ -1,16 +1,16 @@
-//! Newer facts laid over older ones.
+//! Merges a partial refresh into existing facts.
 
 use super::{Facts, Item, Listed, Node, Observation};
 use crate::api::source_table;
 
-/// What was asked for anew replaces what was known, also where it could not be read: what is unknown stays so.
+/// Replaces a source that was requested again. A failed read also replaces it, so old data never hides a failure.
 fn refresh<T>(known: &mut Observation<T>, newer: Observation<T>) {
     if !matches!(newer, Observation::NotAsked) {
         *known = newer;
     }
 }
 
-/// Replaces one node. The time stays that of the others, which is the older one.
+/// Replaces one node. The list keeps its older observation time.
 fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
     let is_it = |item: &Item<Node>| match item {
         Item::Good(node) => node.metadata.name == name,
@@ -21,7 +21,7 @@ fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
             known.retain(|item| !is_it(item));
             known.extend(newer.into_iter().filter(is_it));
         }
-        // One node is not all of them.
+        // A single node cannot stand in for an unknown list.
         (_, Observation::Known { .. }) => {}
         (known, newer) => refresh(known, newer),
     }
@@ -30,8 +30,8 @@ fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
 macro_rules! declare_overlay {
     ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $($column:ident),*;)*) => {
         impl Facts {
-            /// Takes over whatever `newer` asked for, and of nodes only this one. Each fact keeps its own time, so that what
-            /// stayed ages as before.
+            /// Takes every source that `newer` requested, but only `node` from its nodes. Each fact keeps its own
+            /// observation time, so retained facts continue to age.
             pub fn overlay(&mut self, mut newer: Self, node: &str) {
                 // `take` leaves `NotAsked`, which `renew` ignores below.
                 refresh_node(&mut self.nodes, std::mem::take(&mut newer.nodes), node);
@@ -73,9 +73,9 @@ mod tests {
         let newer =
             Facts { target_pods: known("2026-11-30T01:00:05Z"), pod_disruption_budgets: failed(), ..Facts::default() };
         facts.overlay(newer, "n1");
-        assert_eq!(facts.nodes, known("2026-11-30T01:00:00Z"), "nobody asked");
-        assert_eq!(facts.target_pods, known("2026-11-30T01:00:05Z"), "asked anew");
-        assert_eq!(facts.pod_disruption_budgets, failed(), "asked anew in vain");
+        assert_eq!(facts.nodes, known("2026-11-30T01:00:00Z"), "not requested");
+        assert_eq!(facts.target_pods, known("2026-11-30T01:00:05Z"), "refreshed");
+        assert_eq!(facts.pod_disruption_budgets, failed(), "refresh failed");
     }
     #[test]
     fn one_node_is_replaced_among_the_others() {
@@ -96,9 +96,9 @@ mod tests {
                 listed(vec![node("n2", false), node("n1", true)], 0),
             ),
             ("gone", before(), listed(vec![], 5), listed(vec![node("n2", false)], 0)),
-            ("not understood", before(), listed(vec![malformed()], 5), listed(vec![node("n2", false), malformed()], 0)),
+            ("malformed", before(), listed(vec![malformed()], 5), listed(vec![node("n2", false), malformed()], 0)),
             (
-                "understood again",
+                "valid again",
                 listed(vec![malformed()], 0),
                 listed(vec![node("n1", true)], 5),
                 listed(vec![node("n1", true)], 0),

@@ -1,4 +1,4 @@
-//! PersistentVolumes: which of them only some nodes can mount.
+//! PersistentVolumes and the nodes that can mount them.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed};
@@ -12,7 +12,7 @@ pub struct PersistentVolume {
     pub name: String,
     /// Namespace and name of `spec.claimRef`; none while it is not bound.
     pub claim: Option<(String, String)>,
-    /// The terms of `spec.nodeAffinity.required`, of which a node's labels must meet one; empty for any node.
+    /// The terms of `spec.nodeAffinity.required`. A node must match one of them. Empty means any node.
     pub nodes: Vec<LabelSelector>,
 }
 
@@ -31,7 +31,7 @@ impl Source for PersistentVolume {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
-        // A released volume still names the claim that it had, and a new claim may have that name.
+        // A released volume still names its old claim, and a new claim can have the same name.
         let phase = root.optional_object("status")?.map_or(Ok(None), |status| status.optional_str("phase"))?;
         let claim = match spec.optional_object("claimRef")?.filter(|_| !matches!(phase, Some("Released" | "Failed"))) {
             Some(claim) => Some((claim.str("namespace")?.to_owned(), claim.str("name")?.to_owned())),

@@ -1,4 +1,4 @@
-//! Pods: those of the DNS namespace, those on the target, and the ones that act on a node.
+//! Pods, and the sources that list them.
 
 mod diagnosis;
 mod placement;
@@ -10,7 +10,7 @@ use crate::api::{SourceId, names};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use placement::{EmptyDir, Placement};
 
-/// `spec.terminationGracePeriodSeconds` of a pod that does not say.
+/// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 
 /// A Pod.
@@ -26,13 +26,13 @@ pub struct Pod {
     pub conditions: Vec<Condition>,
     /// The controlling `ownerReference`; none for a bare pod.
     pub controller: Option<OwnerReference>,
-    /// How often its containers restarted, in all (`status.containerStatuses[].restartCount`).
+    /// The sum of `status.containerStatuses[].restartCount`.
     pub restarts: i64,
-    /// `status.podIPs`, or `status.podIP` where only that is there; the node's own addresses with host network.
+    /// `status.podIPs`, falling back to `status.podIP`. With host networking, these are the node's addresses.
     pub ips: Vec<String>,
-    /// A static pod's mirror (annotation `kubernetes.io/config.mirror`): the API cannot end it.
+    /// Whether this is a mirror pod (annotation `kubernetes.io/config.mirror`), which the API cannot terminate.
     pub mirror: bool,
-    /// `metadata.finalizers`: while there is one, an ended pod stays in the list.
+    /// `metadata.finalizers`. A terminated pod stays listed until they are removed.
     pub finalizers: Vec<String>,
     /// `spec.priority`; 0 where it is not set (no admission plugin set one).
     pub priority: i64,
@@ -40,15 +40,15 @@ pub struct Pod {
     pub priority_class: Option<String>,
     /// `spec.terminationGracePeriodSeconds`; 30 where it is not set (PodSpec, core/v1).
     pub grace_seconds: i64,
-    /// `metadata.deletionGracePeriodSeconds`, once it is ending.
+    /// `metadata.deletionGracePeriodSeconds`, set once the pod is terminating.
     pub deletion_grace_seconds: Option<i64>,
-    /// What ties it to its node, and what is lost when it goes.
+    /// The pod's ties to its node.
     pub placement: Placement,
-    /// What it needs of a node; none where that cannot be understood.
+    /// The pod's scheduling requirements. `None` if they cannot be parsed.
     pub demand: Option<PodRequirements>,
-    /// `spec.restartPolicy` is `Always`: the pod is a service, not a task that ends.
+    /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
     pub restarts_always: bool,
-    /// Why it does not run, or why it failed before.
+    /// Why the pod is not running, or why it failed before.
     pub diagnosis: Option<Box<Diagnosis>>,
 }
 
@@ -56,14 +56,14 @@ impl Pod {
     /// The annotation that marks a mirror pod.
     pub const MIRROR_ANNOTATION: &'static str = "kubernetes.io/config.mirror";
 
-    /// The row of all pods on the target, read with `spec.nodeName=<target>`.
+    /// The source for all pods on the target, read with `spec.nodeName=<target>`.
     pub const ON_TARGET: SourceSpec = SourceSpec {
         id: SourceId::TargetPods,
         namespaces: Namespaces::OnTarget,
         label_selector: None,
         ..<Self as Source>::SPEC
     };
-    /// The row of the pods that act on nodes.
+    /// The source for action pods.
     pub const ACTIONS: SourceSpec = SourceSpec {
         id: SourceId::ActionPods,
         namespaces: Namespaces::Actions,
@@ -72,7 +72,7 @@ impl Pod {
         ..<Self as Source>::SPEC
     };
 
-    /// The row of the pods without a node, read with `spec.nodeName=` and `status.phase=Pending`.
+    /// The source for unscheduled pods, read with `spec.nodeName=` and `status.phase=Pending`.
     pub const UNSCHEDULED: SourceSpec = SourceSpec {
         id: SourceId::UnscheduledPods,
         namespaces: Namespaces::Unscheduled,
@@ -80,7 +80,7 @@ impl Pod {
         ..<Self as Source>::SPEC
     };
 
-    /// The row of maint's own pods.
+    /// The source for maint's own pods.
     pub const OWN: SourceSpec = SourceSpec {
         id: SourceId::OwnPods,
         namespaces: Namespaces::Own,
@@ -89,7 +89,7 @@ impl Pod {
         ..<Self as Source>::SPEC
     };
 
-    /// The row of the pods that CloudNativePG made, wherever they run.
+    /// The source for CloudNativePG pods on all nodes.
     pub const CNPG: SourceSpec = SourceSpec {
         id: SourceId::CnpgPods,
         namespaces: Namespaces::All,
@@ -97,16 +97,16 @@ impl Pod {
         ..<Self as Source>::SPEC
     };
 
-    /// The row of the pods beside those of the target; [`crate::gates::follow_up`] narrows it.
+    /// The source for pods on other nodes. [`crate::gates::follow_up`] narrows it.
     pub const OTHERS: SourceSpec = SourceSpec { id: SourceId::OtherPods, label_selector: None, ..Self::CNPG };
 
-    /// The row of the pods of databases that are known by label; [`crate::gates::follow_up`] narrows it.
+    /// The source for the pods selected by `[[databases]]`. [`crate::gates::follow_up`] narrows it.
     pub const DATABASES: SourceSpec = SourceSpec { id: SourceId::DatabasePods, ..Self::OTHERS };
 
-    /// The row of the pods of the workloads that a run affects; [`crate::gates::follow_up`] narrows it.
+    /// The source for the pods of workloads that a run affects. [`crate::gates::follow_up`] narrows it.
     pub const WORKLOADS: SourceSpec = SourceSpec { id: SourceId::WorkloadPods, ..Self::OTHERS };
 
-    /// The row of the pods that network agents run in, wherever they are.
+    /// The source for network agent pods on all nodes.
     pub const NETWORK_AGENTS: SourceSpec = SourceSpec {
         id: SourceId::NetworkAgentPods,
         namespaces: Namespaces::OfNetworkAgents,
@@ -114,20 +114,20 @@ impl Pod {
         ..<Self as Source>::SPEC
     };
 
-    /// Condition Ready is True, and it is not being deleted.
+    /// Whether the pod is Ready and is neither terminating nor finished.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.has_ready_condition() && !self.is_terminating() && !self.is_finished()
     }
 
-    /// Condition Ready is True, whatever else: what the eviction API asks.
+    /// Whether the Ready condition is True. The eviction API checks only this.
     #[must_use]
     pub fn has_ready_condition(&self) -> bool {
         self.conditions.iter().any(|one| one.kind == "Ready" && one.status == TriState::True)
     }
 
-    /// Why the scheduler finds no node for it (condition `PodScheduled` False with reason `Unschedulable`); none where it
-    /// has one, or was not tried yet.
+    /// Returns the scheduler's message if the pod is unschedulable (`PodScheduled` is False with reason
+    /// `Unschedulable`).
     #[must_use]
     pub fn unschedulable(&self) -> Option<&str> {
         let is_unschedulable = |one: &&Condition| {
@@ -137,7 +137,7 @@ impl Pod {
         self.conditions.iter().find(is_unschedulable).filter(|_| waits).map(|one| one.message.as_str())
     }
 
-    /// Why it is not Ready, for a message.
+    /// Describes why the pod is not Ready.
     #[must_use]
     pub fn not_ready_reason(&self) -> String {
         if let Some(message) = self.unschedulable() {
@@ -155,7 +155,8 @@ impl Pod {
         }
     }
 
-    /// Whether it is this control-plane component, such as `etcd`. The kubelet appends the node's name to a static pod's.
+    /// Whether the pod runs this control-plane component, such as `etcd`. The kubelet appends the node name to a static
+    /// pod's name.
     #[must_use]
     pub fn is_component(&self, component: &str) -> bool {
         let node = self.metadata.name.strip_prefix(component).and_then(|rest| rest.strip_prefix('-'));
@@ -163,26 +164,26 @@ impl Pod {
         is_labelled || (node.is_some() && node == self.node_name.as_deref())
     }
 
-    /// It is being deleted.
+    /// Whether the pod is being deleted.
     #[must_use]
     pub const fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
 
-    /// Its controller is of this kind.
+    /// Whether the pod's controller is of this kind.
     #[must_use]
     pub fn is_controlled_by(&self, kind: &str) -> bool {
         self.controller.as_ref().is_some_and(|controller| controller.kind == kind)
     }
 
-    /// A pod of maint itself: in its namespace and with its label.
+    /// Whether this is one of maint's own pods, by namespace and label.
     #[must_use]
     pub fn is_own(&self, namespace: &str) -> bool {
         let (label, value) = names::LABEL_OWN_PODS;
         self.metadata.namespace == namespace && self.metadata.labels.get(label).is_some_and(|found| found == value)
     }
 
-    /// Succeeded or Failed: it runs no more.
+    /// Whether the phase is Succeeded or Failed.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")

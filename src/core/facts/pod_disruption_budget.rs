@@ -1,4 +1,4 @@
-//! PodDisruptionBudgets of all namespaces: what a drain may take, and what can hold the floor of CoreDNS.
+//! PodDisruptionBudgets in all namespaces. They limit a drain and can protect the minimum number of CoreDNS replicas.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
@@ -10,7 +10,7 @@ use crate::selector::LabelSelector;
 pub struct PodDisruptionBudget {
     /// Name, namespace, generation.
     pub metadata: Metadata,
-    /// `metadata.ownerReferences`: operators own the budgets that they make.
+    /// `metadata.ownerReferences`, which identify a budget's operator.
     pub owners: Vec<OwnerReference>,
     /// `spec.selector`; none selects nothing (policy/v1).
     pub selector: Option<LabelSelector>,
@@ -30,20 +30,20 @@ pub struct PodDisruptionBudget {
     pub expected_pods: i64,
     /// `status.observedGeneration`
     pub observed_generation: Option<i64>,
-    /// Names in `status.disruptedPods`: evicted, and not yet seen to end.
+    /// Names in `status.disruptedPods`: pods that were evicted but not yet observed terminating.
     pub disrupted_pods: Vec<String>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
 
-/// `spec.unhealthyPodEvictionPolicy`: whether a pod that runs and is not Ready may go.
+/// `spec.unhealthyPodEvictionPolicy`: whether a running pod that is not Ready can be evicted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UnhealthyPolicy {
-    /// While the budget's healthy pods are enough; the API's default.
+    /// Only if the budget has enough healthy pods. This is the default.
     IfHealthyBudget,
     /// Always.
     AlwaysAllow,
-    /// A value that this version does not know: the API's text says not to evict unhealthy pods then.
+    /// A value unknown to this version. The API documentation says not to evict unhealthy pods in that case.
     Unknown(String),
 }
 
@@ -55,7 +55,8 @@ impl PodDisruptionBudget {
             && self.selector.as_ref().is_some_and(|selector| selector.matches(&pod.labels))
     }
 
-    /// The status is that of the present spec. The API server refuses with "still being processed" while it is not.
+    /// Whether the status reflects the current spec. Until it does, the API server refuses evictions with "still being
+    /// processed".
     #[must_use]
     pub fn is_observed(&self) -> bool {
         match (self.metadata.generation, self.observed_generation) {
@@ -64,16 +65,19 @@ impl PodDisruptionBudget {
         }
     }
 
-    /// The failure of [`Self::sync_failure`] is one of the present spec. A controller that fails leaves
-    /// `status.observedGeneration` as it was (`failSafe`, kubernetes/kubernetes `disruption.go`), so that a budget that was
-    /// never computed has none for ever: while its spec was never changed either, the failure is that of this spec.
+    /// Whether a [`Self::sync_failure`] applies to the current spec.
+    ///
+    /// A failing controller does not update `status.observedGeneration` (`failSafe` in Kubernetes' `disruption.go`), so
+    /// a budget that never synced has none. The failure is then current only if the spec was never changed.
     #[must_use]
     pub fn is_failure_current(&self) -> bool {
         self.is_observed() || self.metadata.generation == Some(1)
     }
 
-    /// Why the controller cannot compute it (condition `DisruptionAllowed` False with reason `SyncFailed`): it then
-    /// allows nothing, and "needs 1 healthy pods and has 1 currently" would mislead (kubernetes/kubernetes issue 106286).
+    /// Returns why the controller cannot compute the budget (`DisruptionAllowed` is False with reason `SyncFailed`).
+    ///
+    /// Such a budget allows no eviction, and the message "needs 1 healthy pods and has 1 currently" is misleading
+    /// (kubernetes/kubernetes#106286).
     #[must_use]
     pub fn sync_failure(&self) -> Option<&str> {
         let failed = |one: &&Condition| {

@@ -1,29 +1,29 @@
-//! Where the pods of DaemonSets are, for those of which only the DaemonSet tells.
+//! Selectors for finding the pods of DaemonSets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{DaemonSet, FailureKind, Item, Listed, Observation};
 
-/// Pods of one DaemonSet.
+/// Selects the pods of one DaemonSet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PodSelector {
-    /// Its namespace.
+    /// The DaemonSet's namespace.
     pub namespace: String,
-    /// Its `matchLabels`; empty where it selects by expressions only.
+    /// The DaemonSet's `matchLabels`. Empty if it uses only expressions.
     pub labels: BTreeMap<String, String>,
 }
 
 impl PodSelector {
-    /// As the API takes it: `a=b,c=d`.
+    /// Formats the selector for the API: `a=b,c=d`.
     #[must_use]
     pub fn text(&self) -> String {
         self.labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
     }
 
-    /// The selectors of all DaemonSets that `is` says, each once; `whose` names them in errors.
+    /// Returns the distinct selectors of the DaemonSets that match a predicate. `whose` describes them in errors.
     ///
     /// # Errors
-    /// If the DaemonSets are not known, or one of them cannot be understood: it may be one of those.
+    /// If the DaemonSets are unknown, or one is malformed and so might match.
     pub fn of_daemon_sets(
         daemon_sets: &Listed<DaemonSet>,
         whose: &str,
@@ -32,11 +32,11 @@ impl PodSelector {
         let items = match daemon_sets {
             Observation::Known { value, .. } => value,
             Observation::Failed { kind, detail, .. } => {
-                let text = format!("the DaemonSets that tell where {whose} pods are could not be read: {detail}");
+                let text = format!("cannot read the DaemonSets to find {whose} pods: {detail}");
                 return Err((*kind, text));
             }
             Observation::Absent { .. } | Observation::NotAsked => {
-                let text = format!("the DaemonSets that tell where {whose} pods are were not read");
+                let text = format!("cannot find {whose} pods because the DaemonSets were not read");
                 return Err((FailureKind::Server, text));
             }
         };
@@ -49,7 +49,7 @@ impl PodSelector {
                 }
                 Item::Good(_) => {}
                 Item::Malformed(bad) => {
-                    let text = format!("{bad}: it may be {whose}, and would tell where its pods are");
+                    let text = format!("{bad}; this DaemonSet might be {whose}, so some pods could be missed");
                     return Err((FailureKind::Partial, text));
                 }
             }

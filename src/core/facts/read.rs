@@ -1,8 +1,7 @@
-//! Typed reading of one JSON object, with the path of whatever is wrong.
+//! Typed access to a JSON object, with field paths in errors.
 //!
-//! Missing and `null` mean the same to Kubernetes' own decoders ("not set"), so [`Fields::optional_bool`] and its
-//! like answer `None` for both; a wrong type is always an error. What an unset field means is written where the
-//! kind is decoded, with its source, never here.
+//! Kubernetes treats missing and `null` fields as unset, so the `optional_` readers such as [`Fields::optional_bool`]
+//! return `None` for both. A wrong type is always an error. Defaults for unset fields belong in each kind's decoder.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::Malformed;
 
-/// One object inside a document, and where it is.
+/// An object inside a document, with its path.
 #[derive(Debug, Clone)]
 pub struct Fields<'a> {
     object: &'a str,
@@ -21,10 +20,10 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// The document's root; `object` names it in errors.
+    /// Returns the document's root. `object` names the document in errors.
     ///
     /// # Errors
-    /// If the value is no object.
+    /// If the value is not an object.
     pub fn root(object: &'a str, value: &'a Value) -> Result<Self, Malformed> {
         Self::of(object, String::new(), value)
     }
@@ -46,10 +45,10 @@ impl<'a> Fields<'a> {
         Malformed { object: self.object.to_owned(), path: self.path_of(key), problem: problem.into() }
     }
 
-    /// All of it, as a type that reads itself.
+    /// Deserializes the entire object.
     ///
     /// # Errors
-    /// If it does not fit.
+    /// If the object does not match the type.
     pub fn deserialize<T: Deserialize<'a>>(&self) -> Result<T, Malformed> {
         T::deserialize(self.map).map_err(|error| self.malformed("(whole object)", error.to_string()))
     }
@@ -77,71 +76,71 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// Text, or not set.
+    /// Reads an optional string.
     ///
     /// # Errors
-    /// If it is there with another type; the same holds for all readers below.
+    /// If the field has another type. The same applies to all other readers.
     pub fn optional_str(&self, key: &str) -> Result<Option<&'a str>, Malformed> {
-        self.typed(key, "text", Value::as_str)
+        self.typed(key, "a string", Value::as_str)
     }
 
-    /// Text that must be there.
+    /// Reads a required string.
     ///
     /// # Errors
-    /// If it is missing, null or of another type; the same holds for every `required` and plain reader below.
+    /// If the field is missing, null or of another type. The same applies to all readers of required fields.
     pub fn str(&self, key: &str) -> Result<&'a str, Malformed> {
         self.required(key, self.optional_str(key))
     }
 
-    /// A boolean, or not set.
+    /// Reads an optional boolean.
     pub fn optional_bool(&self, key: &str) -> Result<Option<bool>, Malformed> {
         self.typed(key, "true or false", Value::as_bool)
     }
 
-    /// A boolean that must be there.
+    /// Reads a required boolean.
     pub fn bool(&self, key: &str) -> Result<bool, Malformed> {
         self.required(key, self.optional_bool(key))
     }
 
-    /// A whole number, or not set.
+    /// Reads an optional integer.
     pub fn optional_i64(&self, key: &str) -> Result<Option<i64>, Malformed> {
-        self.typed(key, "a whole number", Value::as_i64)
+        self.typed(key, "an integer", Value::as_i64)
     }
 
-    /// A whole number that must be there.
+    /// Reads a required integer.
     pub fn i64(&self, key: &str) -> Result<i64, Malformed> {
         self.required(key, self.optional_i64(key))
     }
 
-    /// An RFC 3339 time, or not set. Longhorn writes `""` for "not set": that counts as not set too.
+    /// Reads an optional RFC 3339 time. An empty string, which Longhorn writes, counts as unset.
     pub fn optional_time(&self, key: &str) -> Result<Option<Timestamp>, Malformed> {
         match self.optional_str(key)? {
             None | Some("") => Ok(None),
             Some(text) => text
                 .parse()
                 .map(Some)
-                .map_err(|_| self.malformed(key, format!("is `{text}`, wanted a time like 2026-01-31T23:59:59Z"))),
+                .map_err(|_| self.malformed(key, format!("is `{text}`, expected a time such as 2026-01-31T23:59:59Z"))),
         }
     }
 
-    /// An object, or not set.
+    /// Reads an optional object.
     pub fn optional_object(&self, key: &str) -> Result<Option<Fields<'a>>, Malformed> {
         self.get(key).map(|value| Self::of(self.object, self.path_of(key), value)).transpose()
     }
 
-    /// An object that must be there.
+    /// Reads a required object.
     pub fn object(&self, key: &str) -> Result<Fields<'a>, Malformed> {
         self.required(key, self.optional_object(key))
     }
 
-    /// A whole number or text, as `IntOrString` fields are, in words; or not set.
+    /// Reads an optional `IntOrString` as a string.
     pub fn optional_int_or_string(&self, key: &str) -> Result<Option<String>, Malformed> {
         let text =
             |value: &Value| value.as_i64().map(|number| number.to_string()).or(value.as_str().map(str::to_owned));
-        self.typed(key, "a whole number or text", text)
+        self.typed(key, "an integer or a string", text)
     }
 
-    /// A list of objects; not set (`null` too, as EndpointSlices without endpoints have it) is the empty list.
+    /// Reads a list of objects. An unset list is empty, including the `null` of an EndpointSlice without endpoints.
     pub fn objects(&self, key: &str) -> Result<Vec<Fields<'a>>, Malformed> {
         let list = self.typed(key, "a list", Value::as_array)?;
         list.into_iter()
@@ -151,24 +150,24 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
-    /// A list of texts; not set is the empty list.
+    /// Reads a list of strings. An unset list is empty.
     pub fn strings(&self, key: &str) -> Result<Vec<String>, Malformed> {
         let list = self.typed(key, "a list", Value::as_array)?;
         list.into_iter()
             .flatten()
             .map(|value| {
-                value.as_str().map(str::to_owned).ok_or_else(|| self.malformed(key, type_mismatch(value, "text")))
+                value.as_str().map(str::to_owned).ok_or_else(|| self.malformed(key, type_mismatch(value, "a string")))
             })
             .collect()
     }
 
-    /// A map of texts, such as labels; not set is the empty map.
+    /// Reads a map of strings, such as labels. An unset map is empty.
     pub fn string_map(&self, key: &str) -> Result<BTreeMap<String, String>, Malformed> {
         let Some(map) = self.typed(key, "an object", Value::as_object)? else { return Ok(BTreeMap::new()) };
         map.iter()
             .map(|(name, value)| match value.as_str() {
                 Some(text) => Ok((name.clone(), text.to_owned())),
-                None => Err(self.malformed(&format!("{key}.{name}"), type_mismatch(value, "text"))),
+                None => Err(self.malformed(&format!("{key}.{name}"), type_mismatch(value, "a string"))),
             })
             .collect()
     }
@@ -181,7 +180,7 @@ impl<'a> Fields<'a> {
         self.map.iter().map(one).collect()
     }
 
-    /// The members of an object whose values are objects, in key order; not set is the empty list.
+    /// Reads a map of objects in key order. An unset map is empty.
     pub fn members(&self, key: &str) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
         let Some(map) = self.typed(key, "an object", Value::as_object)? else { return Ok(Vec::new()) };
         let path = self.path_of(key);
@@ -196,11 +195,11 @@ fn type_mismatch(value: &Value, expected: &str) -> String {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
-        Value::String(_) => "text",
+        Value::String(_) => "a string",
         Value::Array(_) => "a list",
         Value::Object(_) => "an object",
     };
-    format!("is {found}, wanted {expected}")
+    format!("is {found}, expected {expected}")
 }
 
 #[cfg(test)]
@@ -217,7 +216,7 @@ mod tests {
         assert_eq!(spec.optional_bool("missing"), Ok(None));
         assert_eq!(spec.optional_bool("null"), Ok(None));
         for (key, problem) in
-            [("missing", "is missing"), ("null", "is null"), ("text", "is text, wanted true or false")]
+            [("missing", "is missing"), ("null", "is null"), ("text", "is a string, expected true or false")]
         {
             let error = spec.bool(key).expect_err(key);
             assert_eq!((error.path.as_str(), error.problem.as_str()), (format!("spec.{key}").as_str(), problem));

@@ -1,4 +1,4 @@
-//! ReplicaSets: how many pods a workload has, and how many are left without those of a node.
+//! ReplicaSets, used to count a workload's pods.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};

@@ -1,11 +1,11 @@
-//! Processor and memory: what a node has, and what a pod asks of one.
+//! CPU and memory: the capacity of a node and the requests of a pod.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::{Fields, Malformed};
 
-/// An amount of both.
+/// An amount of CPU and memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Resources {
     /// Thousandths of a core.
@@ -15,22 +15,22 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Reads a ResourceList; what it does not name is 0.
+    /// Parses a ResourceList. A missing resource is 0.
     pub(super) fn of(list: &Fields<'_>) -> Result<Self, Malformed> {
         let read = |key: &str, scale: f64| match list.optional_int_or_string(key)? {
-            Some(text) => parse_quantity(&text, scale).ok_or_else(|| list.malformed(key, "is no quantity")),
+            Some(text) => parse_quantity(&text, scale).ok_or_else(|| list.malformed(key, "is not a valid quantity")),
             None => Ok(0),
         };
         Ok(Self { millicores: read("cpu", 1e3)?, bytes: read("memory", 1.0)? })
     }
 
-    /// Each of the two combined with its like.
+    /// Applies `combine` to the two CPU amounts and to the two memory amounts.
     #[must_use]
     pub fn combine(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
         Self { millicores: combine(self.millicores, other.millicores), bytes: combine(self.bytes, other.bytes) }
     }
 
-    /// Whether there is enough of both.
+    /// Whether there is enough CPU and memory for the given requests.
     #[must_use]
     pub const fn can_fit(self, wanted: Self) -> bool {
         self.millicores >= wanted.millicores && self.bytes >= wanted.bytes
@@ -43,11 +43,11 @@ impl fmt::Display for Resources {
     }
 }
 
-/// A Quantity of Kubernetes (`250m`, `1.5Gi`, `129e6`), times `scale`.
+/// Parses a Kubernetes Quantity (`250m`, `1.5Gi`, `129e6`) and multiplies it by `scale`.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "it is not negative, and the cast saturates"
+    reason = "the value is not negative, and the cast saturates"
 )]
 fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     let number = text.trim_end_matches(|sign: char| sign.is_ascii_alphabetic());
@@ -59,21 +59,21 @@ fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     (value >= 0.0).then(|| value.round() as u64)
 }
 
-/// What a pod needs of a node.
+/// The scheduling requirements of a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PodRequirements {
-    /// Its requests as the scheduler counts them.
+    /// The effective requests, as the scheduler calculates them.
     pub requests: Resources,
     /// `spec.nodeSelector`
     pub node_selector: BTreeMap<String, String>,
-    /// Keys of the taints that it tolerates for good; the empty one stands for all.
+    /// Keys of the taints that the pod tolerates without a time limit. An empty key matches every taint.
     pub tolerated: Vec<String>,
 }
 
 impl PodRequirements {
     /// Reads a pod's `spec`.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
-        // Init containers run one after the other, each beside the sidecars that were started before it.
+        // Init containers run in sequence, each alongside the sidecars that started before it.
         let (mut long_running, mut peak) = (Resources::default(), requests(spec)?);
         for container in spec.objects("initContainers")? {
             let concurrent = long_running.combine(requests(&container)?, u64::saturating_add);
@@ -130,7 +130,7 @@ mod tests {
         sidecar["restartPolicy"] = json!("Always");
         let spec = json!({"initContainers": [sidecar, requesting("2", "1Mi")], "overhead": {"cpu": "5m"},
             "containers": [requesting("250m", "100Mi"), requesting("250m", "100Mi"), {}]});
-        let demand = PodRequirements::of(&Fields::root("Pod", &spec).expect("an object")).expect("understood");
+        let demand = PodRequirements::of(&Fields::root("Pod", &spec).expect("an object")).expect("a valid spec");
         assert_eq!(demand.requests.to_string(), "cpu 2105m, memory 210Mi");
     }
 }

@@ -1,4 +1,4 @@
-//! Services: the DNS Service is found by its label.
+//! Services. maint finds the DNS Service by its label.
 
 use std::collections::BTreeMap;
 

@@ -1,15 +1,15 @@
-//! The table of what maint reads: rights, freshness and dumps follow from it.
+//! The table of sources that maint reads. RBAC rules, freshness limits and dumps are derived from it.
 
 use serde_json::Value;
 
 use super::{Fields, Item, Malformed, SOURCES};
 use crate::api::SourceId;
 
-/// A kind that is listed: its row of the table and its decoder.
+/// A kind that maint lists, with its table entry and its decoder.
 pub trait Source: Sized + Clone + Send + 'static {
-    /// The row.
+    /// The entry in the source table.
     const SPEC: SourceSpec;
-    /// What an object is called that cannot be understood: its kind, unless the decoder serves several.
+    /// The name for a malformed object in messages. It is the kind, unless the decoder handles several kinds.
     const DISPLAY_NAME: &'static str = Self::SPEC.kind;
 
     /// Decodes one object.
@@ -18,7 +18,7 @@ pub trait Source: Sized + Clone + Send + 'static {
     /// If a field that a gate reads is missing or has the wrong type.
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed>;
 
-    /// Decodes one object of a list; what cannot be understood is kept by name.
+    /// Decodes one list item. A malformed item is retained with its name.
     fn item(value: &Value) -> Item<Self> {
         let object = object_name(Self::DISPLAY_NAME, value);
         match Fields::root(&object, value).and_then(|root| Self::decode(&root)) {
@@ -28,7 +28,7 @@ pub trait Source: Sized + Clone + Send + 'static {
     }
 }
 
-/// `Kind namespace/name`, as far as the document tells.
+/// Formats `Kind namespace/name` from the parts that the document contains.
 pub(super) fn object_name(kind: &str, value: &Value) -> String {
     let part = |key: &str| value.get("metadata").and_then(|metadata| metadata.get(key)).and_then(Value::as_str);
     match (part("namespace"), part("name")) {
@@ -38,10 +38,10 @@ pub(super) fn object_name(kind: &str, value: &Value) -> String {
     }
 }
 
-/// One row: where a fact comes from and how old it may be.
+/// Where a fact comes from and how old it may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SourceSpec {
-    /// Its id.
+    /// The source ID.
     pub id: SourceId,
     /// API group; empty for core.
     pub group: &'static str,
@@ -49,43 +49,44 @@ pub struct SourceSpec {
     pub version: &'static str,
     /// Kind, as in dumps.
     pub kind: &'static str,
-    /// Plural name, as in paths and rights.
+    /// Plural resource name, as in API paths and RBAC rules.
     pub resource: &'static str,
     /// Where to list.
     pub namespaces: Namespaces,
-    /// A label selector for live lists; dumps are filtered by the gate anyway.
+    /// A label selector for live lists. The gates filter dumps themselves.
     pub label_selector: Option<&'static str>,
-    /// Oldest answer that a decision may rest on, in seconds.
+    /// Maximum age of the data behind a decision, in seconds.
     pub max_age_seconds: i64,
-    /// Whether the kind is built in (a dump without a file for it is unknown) or comes with a CRD.
+    /// Whether the kind is built in rather than defined by a CRD. A built-in kind that is missing from a dump is
+    /// unknown.
     pub built_in: bool,
 }
 
-/// Where a kind is listed. The names are resolved from the settings, since namespaces can be configured.
+/// The namespaces in which a kind is listed. Configurable names are resolved from the settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Namespaces {
     /// Cluster-scoped, or across all namespaces.
     All,
-    /// Exactly these.
+    /// A fixed list of namespaces.
     These(&'static [&'static str]),
     /// The namespace of the DNS Service (`[coredns] namespace`).
     Dns,
     /// The namespace of the DNS Service and `default`, where Service `kubernetes` lives.
     DnsAndDefault,
-    /// Longhorn's (`[longhorn] namespace`).
+    /// The Longhorn namespace (`[longhorn] namespace`).
     Longhorn,
-    /// maint's own.
+    /// The namespace of maint.
     Own,
-    /// All, for one node: `spec.nodeName=<target>`; every pod of the cluster where none is named.
+    /// All namespaces, filtered by `spec.nodeName=<target>`. Without a target, every pod in the cluster.
     OnTarget,
-    /// All, for pods that no node was found for: `spec.nodeName=` and `status.phase=Pending`; every pod of a dump.
+    /// All namespaces, filtered by `spec.nodeName=` and `status.phase=Pending`. In a dump, every pod.
     Unscheduled,
-    /// The namespaces of the pods that act on nodes (`[action.pod] namespace`, `[kured.sentinel] namespace`). Only a
-    /// run asks.
+    /// The namespaces of the pods that act on nodes (`[action.pod] namespace`, `[kured.sentinel] namespace`). Queried
+    /// only during a run.
     Actions,
-    /// Those of the DaemonSets that run kured, with their own selectors.
+    /// The namespaces of the kured DaemonSets, filtered by their selectors.
     OfKured,
-    /// Those of the DaemonSets that run network agents, with their own selectors.
+    /// The namespaces of the network agent DaemonSets, filtered by their selectors.
     OfNetworkAgents,
 }
 
@@ -111,7 +112,7 @@ pub enum InDump {
     Never,
 }
 
-/// The row of a listed source; none for what is probed (`api-servers`, `matrix`).
+/// Returns the spec of a listed source, or `None` for a probed one (`api-servers`, `matrix`).
 #[must_use]
 pub fn spec_of(id: SourceId) -> Option<&'static SourceSpec> {
     SOURCES.iter().find(|spec| spec.id == id)

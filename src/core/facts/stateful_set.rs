@@ -1,4 +1,4 @@
-//! StatefulSets: their pods go one at a time.
+//! StatefulSets, whose pods are evicted one at a time.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
@@ -9,12 +9,13 @@ use crate::api::SourceId;
 pub struct StatefulSet {
     /// Name, namespace, uid.
     pub metadata: Metadata,
-    /// `spec.replicas`; 1 where it is not set (apps/v1).
+    /// `spec.replicas`, which defaults to 1 (apps/v1).
     pub replicas: i64,
-    /// `status.readyReplicas`; left out when it is 0. Pods that are ending count while they are Ready still.
+    /// `status.readyReplicas`, which the API omits when it is 0. Includes terminating pods that are still Ready.
     pub ready_replicas: i64,
-    /// Pods that are not ending, Ready or not: `status.currentReplicas`, and `status.updatedReplicas` while they are of two
-    /// revisions (`computeReplicaStatus` of the controller leaves ending pods out of these alone).
+    /// Pods that are not terminating, Ready or not: `status.currentReplicas`, plus `status.updatedReplicas` while there
+    /// are two revisions. These are the only counts from which the controller's `computeReplicaStatus` excludes
+    /// terminating pods.
     pub non_terminating_replicas: i64,
 }
 

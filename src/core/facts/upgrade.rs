@@ -1,32 +1,31 @@
-//! system-upgrade-controller's kind (`upgrade.cattle.io/v1`).
+//! The Plan kind of system-upgrade-controller (`upgrade.cattle.io/v1`).
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
 use crate::api::SourceId;
 
-/// A plan: which nodes are upgraded to what, how many at a time.
+/// An upgrade plan: the nodes to upgrade, the version and the concurrency.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     /// Name, namespace, deletion.
     pub metadata: Metadata,
-    /// `spec.concurrency`: nodes at a time; the API leaves zero out, with which nothing is ever begun.
+    /// `spec.concurrency`: the number of nodes upgraded at a time. The API omits 0, which means that no upgrade starts.
     pub concurrency: i64,
-    /// `status.applying`: names of the nodes that it is at work on; the API leaves the empty list out.
+    /// `status.applying`: the names of the nodes being upgraded. The API omits an empty list.
     pub applying: Vec<String>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
 
 impl Plan {
-    /// Condition `Complete`: all selected nodes have the latest version. None from releases before they had it, and of a
-    /// plan whose specification is refused.
+    /// The `Complete` condition, which means that all selected nodes run the latest version. It is absent in older
+    /// releases and when the plan's spec was rejected.
     #[must_use]
     pub fn complete(&self) -> Option<&Condition> {
         self.conditions.iter().find(|one| one.kind == "Complete")
     }
 
-    /// It is not complete, and may begin with a node without anybody's doing: when its window opens, or when it is tried
-    /// again.
+    /// Whether the plan is incomplete and can start on a node by itself, when its window opens or on a retry.
     #[must_use]
     pub fn is_pending(&self) -> bool {
         self.concurrency > 0 && self.complete().is_some_and(|complete| complete.status != TriState::True)
@@ -47,7 +46,7 @@ impl Source for Plan {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        // Without a status its controller has not looked at it yet, and may begin this very second: not understood.
+        // A plan without a status has not been reconciled yet and can start at any time, so it counts as malformed.
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         Ok(Self {
             metadata: Metadata::of(root)?,

@@ -19,7 +19,7 @@ pub struct VolumeAttachment {
     pub persistent_volume: Option<String>,
     /// `status.attached`
     pub attached: Option<bool>,
-    /// `metadata.creationTimestamp`: since when the volume is wanted on the node.
+    /// `metadata.creationTimestamp`: when the attachment was requested.
     pub created: Option<Timestamp>,
 }
 
@@ -41,9 +41,9 @@ impl Source for VolumeAttachment {
         let status = root.optional_object("status")?;
         let source = spec.object("source")?;
         let persistent_volume = source.optional_str("persistentVolumeName")?.map(str::to_owned);
-        // The API wants exactly one of the two; a source without either would hide a second attachment of a volume.
+        // The API requires exactly one of the two. Accepting neither could hide a second attachment of a volume.
         if persistent_volume.is_none() && source.optional_object("inlineVolumeSpec")?.is_none() {
-            return Err(source.malformed("persistentVolumeName", "is missing, and inlineVolumeSpec too"));
+            return Err(source.malformed("persistentVolumeName", "is missing, and so is inlineVolumeSpec"));
         }
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,

@@ -1,4 +1,4 @@
-//! Admission webhooks that make the API refuse requests while they are away.
+//! Admission webhooks that make the API server reject requests while they are unavailable.
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed};
@@ -7,7 +7,7 @@ use crate::api::SourceId;
 /// A ValidatingWebhookConfiguration or a MutatingWebhookConfiguration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhooks {
-    /// Those of its webhooks that have rules, fail closed and are served inside the cluster.
+    /// The webhooks that have rules, fail closed and are served inside the cluster.
     pub fail_closed: Vec<FailClosedWebhook>,
 }
 
@@ -23,7 +23,7 @@ pub struct FailClosedWebhook {
 }
 
 impl Webhooks {
-    /// The row of the mutating ones.
+    /// The source spec for MutatingWebhookConfigurations.
     pub const MUTATING: SourceSpec = SourceSpec {
         id: SourceId::MutatingWebhooks,
         kind: "MutatingWebhookConfiguration",

@@ -1,32 +1,26 @@
-//! Gate `attachments`: no stale VolumeAttachment.
+//! Gate `attachments`: no VolumeAttachment is stale.
 //!
-//! # Checks
-//! A VolumeAttachment is stale when its node does not exist, when it has been in deletion for longer than
-//! `[attachments] stuck_seconds`, or when it is one of two for a PersistentVolume that only one node may have. At
-//! handover after a drain none may be left on the target but those of pods that stay there (DaemonSets, skipped
-//! ones); with strategy cordon-only, handover asks as the
-//! start does. What was already stale at the start only warns at settle.
+//! Checks: a VolumeAttachment is stale if its node does not exist, if it has been terminating for longer than
+//! `[attachments] stuck_seconds`, or if its single-node PersistentVolume has a second attachment. At handover after a
+//! drain, the target may only have attachments of pods that stay there (DaemonSet pods and skipped pods). With strategy
+//! cordon-only, handover has the same checks as start. An attachment that was already stale at the start only warns at
+//! settle.
 //!
-//! Two attachments of one volume are right for a shared one: a Longhorn volume says so itself (`accessMode: rwx`);
-//! of another driver's it is believed, with a warning, if both are attached and neither is in deletion, since the
-//! attach-detach controller does not let a ReadWriteOnce volume get that far.
+//! A shared volume may have several attachments. Longhorn volumes declare this with `accessMode: rwx`. For other
+//! drivers, the gate only warns if all attachments are attached and none is terminating, because the attach-detach
+//! controller never allows that for a ReadWriteOnce volume.
 //!
-//! # Why
-//! A stale attachment keeps the volume's next pod from starting ("Multi-Attach error"): longhorn#1305, #5345,
-//! #6804, #7313.
+//! Why: a stale attachment prevents the volume's next pod from starting ("Multi-Attach error"). See longhorn#1305,
+//! #5345, #6804, #7313.
 //!
-//! # Source of truth
-//! `storage.k8s.io/v1` VolumeAttachments, core Nodes; `longhorn.io` Volumes for the access mode and for the claim in
-//! sentences.
+//! Source of truth: `storage.k8s.io/v1` VolumeAttachments and core Nodes. `longhorn.io` Volumes supply the access mode
+//! and the claim name.
 //!
-//! # Blocks which scopes
-//! All.
+//! Scopes: all.
 //!
-//! # When unknown
-//! VolumeAttachments or Nodes could not be read.
+//! When unknown: VolumeAttachments or Nodes could not be read.
 //!
-//! # Runbook
-//! `runbooks/VolumeAttachment*.md`
+//! Runbook: `runbooks/VolumeAttachment*.md`
 
 #[cfg(test)]
 mod tests;
@@ -42,7 +36,6 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::drain::Disposition;
 use crate::facts::{VolumeAttachment, longhorn};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Attachments,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
@@ -64,7 +57,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     },
 };
 
-/// What only tells which attachments may outlast a drain.
+/// Sources that are only needed to find the attachments that may remain after a drain.
 const AT_HANDOVER_ONLY: &[SourceId] = &[SourceId::TargetPods, SourceId::PersistentVolumes];
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -72,11 +65,15 @@ fn check(input: &GateInput<'_>) -> Finding {
     let attachments = match draft.read(SourceId::VolumeAttachments, &input.facts.volume_attachments) {
         Read::Known(attachments) => attachments,
         Read::Unreadable => return draft.finish(""),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no VolumeAttachments"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no VolumeAttachments"),
         Read::Absent => {
-            // The kind is built in: an API that says otherwise is not understood.
+            // The kind is built in, so its absence is an invalid response.
             let evidence = Evidence::new("volume-attachments", "read", "absent", "a list");
-            draft.unknown(Reason::ObservationFailed, "the API says that it has no VolumeAttachments", evidence);
+            draft.unknown(
+                Reason::ObservationFailed,
+                "the API server reports that the VolumeAttachment kind does not exist",
+                evidence,
+            );
             return draft.finish("");
         }
     };
@@ -87,7 +84,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     } else {
         BTreeSet::new()
     };
-    // Each is told once, by the first that holds: where it remains, that it is stale too adds nothing.
+    // Report only the first problem of each attachment.
     for attachment in &attachments {
         if let Some(problem) = check_attachment(input, nodes.as_ref(), &volumes, &retained, attachment) {
             add_problem(&mut draft, input, problem);
@@ -98,8 +95,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let all = attachments.len();
     draft.finish(match target_must_be_detached(input) {
-        true => format!("none of {all} VolumeAttachments is stale or left on {}", input.target),
-        false => format!("none of {all} VolumeAttachments is stale"),
+        true => format!("no VolumeAttachment is stale or left on {} ({all} checked)", input.target),
+        false => format!("no VolumeAttachment is stale ({all} checked)"),
     })
 }
 
@@ -114,7 +111,7 @@ struct Problem {
 fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::Attachments, first));
     let (status, message) = match problem.status {
-        Status::Block if known => (Status::Warn, format!("{} (as at the start)", problem.message)),
+        Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
         status => (status, problem.message),
     };
     draft.add(status, problem.reason, message, problem.since, problem.evidence);
@@ -124,8 +121,8 @@ fn target_must_be_detached(input: &GateInput<'_>) -> bool {
     input.moment == Moment::Handover && input.strategy == Strategy::Drain
 }
 
-/// The PersistentVolumes of pods that run on through a drain. What cannot be read excuses no attachment, and so need not
-/// be told as an unknown.
+/// The PersistentVolumes of pods that keep running during a drain. Unreadable data exempts no attachment, so it is not
+/// reported as an unknown.
 fn volumes_of_remaining_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
     let mut scratch = Draft::new(GateId::Attachments, input);
     let Read::Known(volumes) = scratch.read(SourceId::PersistentVolumes, &input.facts.persistent_volumes) else {
@@ -145,7 +142,7 @@ fn volumes_of_remaining_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'
     Some(retained.map(|volume| volume.name.as_str()).collect())
 }
 
-/// What is wrong with one attachment by itself.
+/// Checks a single attachment.
 fn check_attachment(
     input: &GateInput<'_>,
     nodes: Option<&NodeIndex<'_>>,
@@ -168,8 +165,8 @@ fn check_attachment(
     let age = deleted.map(|at| input.now.duration_since(at).as_secs());
     let limit = input.settings.attachments.stuck_seconds;
     if age.is_some_and(|age| age > limit) {
-        let age = age.unwrap_or_default();
-        let message = format!("{label} has been detaching from {node} for {age} s, allowed are {limit} s");
+        let (elapsed, allowed) = (crate::text::duration(age.unwrap_or_default()), crate::text::duration(limit));
+        let message = format!("{label} has been detaching from {node} for {elapsed} (limit {allowed})");
         let value = deleted.map(|at| at.to_string()).unwrap_or_default();
         let evidence = Evidence::new(object, "metadata.deletionTimestamp", value, format!("<= {limit} s ago"));
         return block(Reason::VolumeAttachmentStale, message, deleted, evidence);
@@ -177,7 +174,7 @@ fn check_attachment(
     let stays =
         deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| retained.contains(volume));
     if target_must_be_detached(input) && node == input.target && !stays {
-        let detaching = age.map(|age| format!(" (detaching for {age} s)")).unwrap_or_default();
+        let detaching = age.map(|age| format!(" (detaching for {})", crate::text::duration(age))).unwrap_or_default();
         let message = format!("{label} is still attached to {node}{detaching}");
         let evidence = Evidence::new(object, "spec.nodeName", node, "another node, or none");
         return block(Reason::VolumeAttachmentRemaining, message, deleted, evidence);
@@ -185,7 +182,7 @@ fn check_attachment(
     None
 }
 
-/// PersistentVolumes that are attached to several nodes and may not be.
+/// Finds single-node PersistentVolumes that are attached to several nodes.
 fn multi_attached(attachments: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Vec<Problem> {
     let mut by_volume: BTreeMap<&str, Vec<&VolumeAttachment>> = BTreeMap::new();
     for attachment in attachments {
@@ -221,7 +218,7 @@ fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Opti
 /// CSI driver of Longhorn (`spec.attacher`).
 const LONGHORN_DRIVER: &str = "driver.longhorn.io";
 
-/// Longhorn's volumes by PersistentVolume, for the access mode and for names: no judgement rests on their absence.
+/// Longhorn volumes by PersistentVolume name, for access modes and claim names. No verdict depends on their absence.
 struct Volumes<'a>(BTreeMap<&'a str, &'a longhorn::Volume>);
 
 impl<'a> Volumes<'a> {

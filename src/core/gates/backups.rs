@@ -1,31 +1,26 @@
-//! Gate `backups`: no backup or restore runs on what the node holds.
+//! Gate `backups`: no running backup or restore involves the node.
 //!
-//! # Checks
-//! | who | start | handover |
-//! |---|---|---|
-//! | Velero | no backup or restore at work, wherever | only its pods on the target |
-//! | Longhorn | none of a volume that has its engine or a replica on the target; no system backup or restore; nothing copied, merged or cleaned up there | none of a volume that is attached to the target; nothing at work there |
-//! | CloudNativePG | none of a cluster with an instance on the target | the same |
-//! | VolSync, k8up, Velero's data movers, Longhorn's recurring jobs | no pod of theirs at work on the target | the same |
+//! Checks:
+//! - Velero: at start, no backup or restore is in progress anywhere. At handover, only its pods on the target count.
+//! - Longhorn: at start, no system backup or restore is in progress, and no backup of a volume with its engine or a
+//!   replica on the target. At handover, only volumes attached to the target count. At both moments, no clone, snapshot
+//!   or purge is in progress there.
+//! - CloudNativePG: no cluster with an instance on the target is being backed up.
+//! - VolSync, k8up, Velero data movers and Longhorn recurring jobs: none of their pods is running on the target.
 //!
-//! Whatever is not over counts as at work: a phase that this version does not know too.
+//! Every phase that is not known to be final counts as in progress.
 //!
-//! # Why
-//! A backup that loses its node is lost, or hangs for ever (longhorn#9168, #7854, #7956: stuck at 17 %); a restore
-//! leaves half a volume. Both end by themselves: the run waits.
+//! Why: a backup that loses its node fails or hangs (longhorn#9168, #7854, #7956), and an interrupted restore leaves a
+//! partial volume. Both finish by themselves, so the run waits.
 //!
-//! # Source of truth
-//! `velero.io/v1` backups and restores; `longhorn.io/v1beta2` backups, systembackups, systemrestores, engines,
-//! volumeattachments; `postgresql.cnpg.io/v1` backups; the pods on the target, by their labels.
+//! Source of truth: `velero.io/v1` backups and restores; `longhorn.io/v1beta2` backups, systembackups, systemrestores,
+//! engines and volumeattachments; `postgresql.cnpg.io/v1` backups; the labels of the pods on the target.
 //!
-//! # Blocks which scopes
-//! All.
+//! Scopes: all.
 //!
-//! # When unknown
-//! A list of something that is installed could not be read; an object was not understood.
+//! When unknown: an installed kind could not be listed, or an object is malformed.
 //!
-//! # Runbook
-//! `runbooks/BackupRunning.md`, `runbooks/RestoreRunning.md`, `runbooks/BackupPodOnTarget.md`,
+//! Runbooks: `runbooks/BackupRunning.md`, `runbooks/RestoreRunning.md`, `runbooks/BackupPodOnTarget.md`,
 //! `runbooks/LonghornWorkOnTarget.md`
 
 mod longhorn;
@@ -42,7 +37,6 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::facts::backup::Progress;
 use crate::facts::{Listed, Metadata, Pod};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Backups,
     moments: &[Moment::Start, Moment::Handover],
@@ -63,7 +57,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: &[Reason::RestoreRunning, Reason::BackupRunning, Reason::BackupPodOnTarget, Reason::LonghornWorkOnTarget],
     default_policy: Policy::Require,
-    doc: "no backup or restore runs on what the node holds",
+    doc: "no running backup or restore involves the node",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -77,13 +71,13 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let target = input.target;
     if known == [false; 3] {
-        let message = format!("nothing that makes backups is installed, and no pod of one runs on {target}");
+        let message = format!("no backup tool is installed, and no backup pod is running on {target}");
         return draft.not_applicable(Reason::NotInstalled, message);
     }
-    draft.finish(format!("no backup or restore runs on what {target} holds"))
+    draft.finish(format!("no running backup or restore involves {target}"))
 }
 
-/// The nodes that may get another answer than the rest at the start: those that hold something of work in progress.
+/// The nodes whose finding at start can differ from the others: those involved in an operation in progress.
 fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let moves =
@@ -94,7 +88,7 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     pods.filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::busy_nodes(facts)).collect()
 }
 
-/// The objects of a kind that may not be installed; none where it is not, or where this input cannot tell.
+/// Lists a kind that may not be installed. Returns `None` if it is not installed or was not queried.
 fn optional<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
     match draft.read(source, listed) {
         Read::Known(items) => Some(items),
@@ -103,16 +97,16 @@ fn optional<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T
     }
 }
 
-/// One backup or restore, whoever makes it.
+/// A backup or restore by any tool.
 struct Job<'a> {
     /// `Backup` or `Restore`, as in the API.
     kind: &'a str,
     tool: &'a str,
     metadata: &'a Metadata,
     progress: &'a Progress,
-    /// Field of the phase.
+    /// The field that contains the phase.
     field: &'a str,
-    /// What it is about, for the sentence: ` of volume ...`.
+    /// The subject for the message, such as ` of volume ...`.
     about: String,
     reason: Reason,
 }
@@ -123,8 +117,8 @@ impl Job<'_> {
         let phase = phase_or_new(&progress.phase);
         let since = progress.since.map_or_else(String::new, |since| format!(", since {since}"));
         let operation = kind.to_lowercase();
-        let message = format!("{tool}'s {operation} {}{about} is at work ({phase}{since})", metadata.full_name());
-        let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "over");
+        let message = format!("{tool} {operation} {}{about} is in progress ({phase}{since})", metadata.full_name());
+        let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "finished");
         add_block(draft, *reason, message, progress.since, evidence);
     }
 }
@@ -137,10 +131,11 @@ const fn phase_or_new(phase: &str) -> &str {
     if phase.is_empty() { "new" } else { phase }
 }
 
-/// Velero's phases in which nothing happens any more. `Deleting` takes data out of the store, and none of ours.
+/// Velero's final phases. `Deleting` only removes data from the backup store.
 const VELERO_FINAL_PHASES: &[&str] = &["Completed", "PartiallyFailed", "Failed", "FailedValidation", "Deleting"];
 
-/// Whether Velero is installed. What a backup of it touches is known to Velero alone, so that any counts at the start.
+/// Checks Velero and returns whether it is installed. Only Velero knows what a backup touches, so every backup counts
+/// at start.
 fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
     let backups = optional(draft, SourceId::VeleroBackups, &facts.velero_backups);
@@ -165,10 +160,10 @@ fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     installed
 }
 
-/// Phases of CloudNativePG's backups in which nothing happens any more.
+/// The final phases of a CloudNativePG backup.
 const CNPG_FINAL_PHASES: &[&str] = &["completed", "failed", "walArchivingFailing", "invalid backup definition"];
 
-/// Whether CloudNativePG is installed.
+/// Checks CloudNativePG backups and returns whether it is installed.
 fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
     let Some(backups) = optional(draft, SourceId::CnpgBackups, &facts.cnpg_backups) else { return false };
@@ -182,7 +177,7 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let exists = |namespace: &str, name: &str| {
         clusters.iter().any(|cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name)
     };
-    // What is left of a cluster that is gone makes nothing any more.
+    // The backup of a deleted cluster makes no progress.
     let running: Vec<_> =
         running.into_iter().filter(|backup| !complete || exists(&backup.metadata.namespace, &backup.subject)).collect();
     if running.is_empty() {
@@ -206,8 +201,8 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     true
 }
 
-/// Labels of pods that move data, by key and value (none: any), and whose they are. Those of Longhorn's recurring jobs
-/// are inferred from its source.
+/// Labels of data mover pods: the key, the value (`None` matches any) and the tool. The labels of Longhorn's recurring
+/// jobs are inferred from its source code.
 const MOVERS: &[(&str, Option<&str>, &str)] = &[
     ("app.kubernetes.io/created-by", Some("volsync"), "VolSync"),
     ("k8upjob", Some("true"), "k8up"),
@@ -216,32 +211,34 @@ const MOVERS: &[(&str, Option<&str>, &str)] = &[
     ("velero.io/data-download", None, "Velero"),
     ("velero.io/pod-volume-backup", None, "Velero"),
     ("velero.io/pod-volume-restore", None, "Velero"),
-    ("recurring-job.longhorn.io", None, "a recurring job of Longhorn"),
-    ("longhorn.io/job-task", None, "a recurring job of Longhorn"),
+    ("recurring-job.longhorn.io", None, "a Longhorn recurring job"),
+    ("longhorn.io/job-task", None, "a Longhorn recurring job"),
 ];
 
-/// How VolSync names the destinations of rsync. They run from one transfer to the next, so that waiting never ends.
+/// Name prefixes of VolSync's rsync destinations. They keep running between transfers, so waiting for them would never
+/// end.
 const LISTENERS: [&str; 2] = ["volsync-rsync-dst-", "volsync-rsync-tls-dst-"];
 
-/// A pod on the target that moves data for a backup or a restore.
+/// Reports a pod on the target that moves data for a backup or a restore.
 fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
-    // What a Deployment keeps running (VolSync's Syncthing) has no end to wait for, and goes on elsewhere.
+    // A Deployment's pod (VolSync's Syncthing) never finishes, and it resumes on another node.
     if pod.is_controlled_by("ReplicaSet") {
         return;
     }
-    // One that runs, and does not tell where, may be here.
+    // A running pod without a node name may be on the target.
     let here = pod.node_name.as_deref().map_or(pod.phase == "Running", |node| node == input.target);
     let fits = |(key, value, _): &&(&str, Option<&str>, &str)| {
         pod.metadata.labels.get(*key).is_some_and(|found| value.is_none_or(|value| found == value))
     };
     let Some((key, _, tool)) = MOVERS.iter().find(fits).filter(|_| here && !pod.is_finished()) else { return };
     let (name, target) = (pod.metadata.full_name(), input.target);
-    let message = format!("pod {name} on {target} moves data for {tool}");
+    let message = format!("pod {name} on {target} is moving data for {tool}");
     let value = pod.metadata.labels.get(*key).map_or("", String::as_str);
     let evidence =
-        Evidence::new(format!("Pod {name}"), format!("metadata.labels[{key}]"), value, "finished, or elsewhere");
+        Evidence::new(format!("Pod {name}"), format!("metadata.labels[{key}]"), value, "finished, or on another node");
     if LISTENERS.iter().any(|start| pod.metadata.name.starts_with(start)) {
-        let message = format!("pod {name} on {target} listens for {tool}: a transfer at work would be cut");
+        let message =
+            format!("pod {name} on {target} is a {tool} destination; any transfer in progress would be interrupted");
         return draft.warn(Reason::BackupPodOnTarget, message, evidence);
     }
     add_block(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);

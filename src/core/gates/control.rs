@@ -1,12 +1,15 @@
-//! Gate `control`: not halted, node not on hold, mode allows, no running or red post-check, leader not on the target.
+//! Gate `control`: nothing that the user or maint itself has set forbids the run.
 //!
-//! A halt and a hold bind at every moment. After the act they undo nothing: the run goes on to observe, and only the
-//! uncordon and what follows it wait, so this gate blocks at `verify` and `settle` as well and the plan waits for it.
-//! The rest is asked at `start` only. In mode `observe` no unattended run starts; a look before any run is told so by a
-//! warning, since what it asks for is what would be done in mode `auto`.
+//! Checks: at every moment, maint is not halted and the node is not on hold. After the reboot, a halt or a hold reverts
+//! nothing. The run keeps observing, but the gate blocks at `verify` and `settle`, so the uncordon and later steps
+//! wait.
 //!
-//! Every post-check that is not clear blocks, unless a person accepted it or workers merely joined. Which is the latest
-//! plays no part: after a power cut clocks are the last thing to rest on.
+//! At `start` only:
+//! - The leader is not on the target, unless another replica can take over.
+//! - The mode allows the run. Mode `observe` blocks unattended runs. A check outside a run only warns, because it shows
+//!   what would happen in mode `auto`.
+//! - Every post-check is clear, unless the user accepted it or it only covers new workers. The order of post-checks is
+//!   ignored, because clocks are unreliable after a power failure.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +25,6 @@ use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
 use crate::mutant;
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Control,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -37,7 +39,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::ObserveMode,
     ],
     default_policy: Policy::Require,
-    doc: "not halted, node not on hold, mode allows, no running or red post-check",
+    doc: "not halted, node not on hold, mode allows the run, no running or failed post-check",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -67,23 +69,24 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         check_mode(input, &mut draft);
     }
-    let checked = if input.moment == Moment::Start { "; no post-check is red or running" } else { "" };
+    let checked = if input.moment == Moment::Start { "; no post-check is failing or running" } else { "" };
     draft.finish(format!("not halted, and node {} is not on hold{checked}", input.target))
 }
 
-/// What waits at this moment, for the end of a sentence.
+/// The effect of a halt or a hold at this moment, for the end of a message.
 const fn consequence(moment: Moment) -> &'static str {
     match moment {
-        Moment::Start => "nothing starts",
-        Moment::Cordoned | Moment::Handover => "no pod is evicted and no reboot is released",
-        Moment::Verify | Moment::Settle => "the run only observes, and what it would write waits",
+        Moment::Start => "no run starts",
+        Moment::Cordoned | Moment::Handover => "evictions and the reboot are paused",
+        Moment::Verify | Moment::Settle => "the run keeps observing but makes no changes",
     }
 }
 
 fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some(maps) = required(draft, SourceId::ConfigMaps, &input.facts.config_maps) else { return };
     let namespace = &input.settings.namespace;
-    // The list is that of our namespace; only a dump can show others, and one that lost the field is taken for ours.
+    // A live list covers only maint's namespace, but a dump can contain others. A ConfigMap without a namespace counts
+    // as maint's.
     let own = |name: &str, at: &str| name == CONTROL_CONFIG_MAP && (at == namespace || at.is_empty());
     let map = maps.iter().find(|map| own(&map.metadata.name, &map.metadata.namespace));
     let Some(text) = map.and_then(|map| map.data.get(CONTROL_HALT_KEY)) else { return };
@@ -97,7 +100,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
     let message =
         format!("{} halted maint at {} {end}: {}; {}", halt.by, halt.since, halt.reason, consequence(input.moment));
-    let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "not there, or over");
+    let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
     draft.add(Status::Block, Reason::Halted, message, Some(halt.since), vec![evidence]);
     if halt.until.is_some() {
         draft.set_self_resolving(SelfResolving::Yes, halt.until);
@@ -116,11 +119,11 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let release = format!("until `maint release {}`", input.target);
     let end = hold.until.map_or(release, |until| format!("until {until}"));
     let message =
-        format!("{} holds node {} {end}: {}; {}", hold.by, input.target, hold.reason, consequence(input.moment));
+        format!("{} put node {} on hold {end}: {}; {}", hold.by, input.target, hold.reason, consequence(input.moment));
     draft.block(
         Reason::NodeOnHold,
         message,
-        Evidence::new(object, field, format!("held by {}", hold.by), "not there, or over"),
+        Evidence::new(object, field, format!("held by {}", hold.by), "absent or expired"),
     );
     if hold.until.is_some() {
         draft.set_self_resolving(SelfResolving::Yes, hold.until);
@@ -130,7 +133,8 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
 fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     if input.run.and_then(|run| run.leader_on_target) == Some(true) {
         let message = format!(
-            "the pod of maint's leader runs on node {}, and no replica on another node is Ready, or none took the Lease when it was free",
+            "the maint leader runs on node {}, and no replica on another node is Ready or took over the \
+             released Lease",
             input.target
         );
         let evidence =
@@ -144,7 +148,8 @@ fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         return;
     }
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
-    let message = "mode is observe: maint starts nothing by itself, a person may (`maint reboot`)".to_owned();
+    let message =
+        "mode is observe, so maint starts no unattended runs; use `maint reboot` to start one manually".to_owned();
     let evidence = Evidence::new("the configuration", "mode", Mode::Observe.as_str(), Mode::Auto.as_str());
     draft.add(status, Reason::ObserveMode, message, None, vec![evidence]);
 }
@@ -157,19 +162,20 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
             None => (Reason::PostCheckRunning, "running"),
         };
         let (status, note) = match &report.accepted_by {
-            Some(by) => (Status::Warn, format!(", which {by} accepted")),
-            None if report.routine => (Status::Warn, ", of new workers only".to_owned()),
-            None if !input.settings.monitor.post_check => (Status::Warn, ", and they are switched off".to_owned()),
+            Some(by) => (Status::Warn, format!(" (accepted by {by})")),
+            None if report.routine => (Status::Warn, " (new workers only)".to_owned()),
+            None if !input.settings.monitor.post_check => (Status::Warn, " (post-checks are disabled)".to_owned()),
             None => (Status::Block, String::new()),
         };
-        let message = format!("a post-check is {state}{note}: `maint report {name}` tells what it waits for");
+        let message = format!("a post-check is {state}{note}; run `maint report {name}` for details");
         let evidence =
             Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
         draft.add(status, reason, message, Some(report.created), vec![evidence]);
     }
 }
 
-/// Warns of nodes that booted since they were found good; those in flight are about to be proven and are left out.
+/// Warns about nodes that rebooted since they were last verified. Skips nodes under maintenance, which are about to be
+/// verified.
 fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maintenance]) {
     let in_flight = in_flight(maintenances);
     let field = format!("metadata.annotations[{ANNOTATION_PROVEN}]");
@@ -183,16 +189,16 @@ fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maint
         };
         let Some(verified) = document::<VerifiedBoot>(draft, &object, &field, text) else { continue };
         if verified.boot_id != node.boot_id {
-            let message = format!("node {name} booted since it was last found good ({})", verified.at);
+            let message = format!("node {name} has rebooted since it was last verified ({})", verified.at);
             let evidence = Evidence::new(object, field.clone(), &verified.boot_id, &node.boot_id);
             draft.add(Status::Warn, Reason::PostCheckMissing, message, None, vec![evidence]);
         }
     }
     if !never.is_empty() {
         let message = match never.as_slice() {
-            [only] => format!("{} was never found good by a run or a post-check", only.object),
+            [only] => format!("{} has never been verified by a run or a post-check", only.object),
             _ => {
-                format!("{} nodes were never found good by a run or a post-check", never.len())
+                format!("{} nodes have never been verified by a run or a post-check", never.len())
             }
         };
         draft.add(Status::Warn, Reason::PostCheckMissing, message, None, never);

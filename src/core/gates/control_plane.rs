@@ -1,12 +1,13 @@
-//! Gate `control-plane`: expected API servers ready; the other etcd voters keep quorum.
+//! Gate `control-plane`: the expected API servers are ready, and etcd keeps quorum without the target.
 //!
-//! *Source of truth*: `/readyz` of each expected API server at its own address; the nodes' role labels and condition
-//! `EtcdIsVoter` (k3s, RKE2), which etcd's leader alone writes and which outlives the truth: it is paired with the
-//! node's Ready, its Lease and its own heartbeat. *When unknown*: a server's answer proves nothing, one was not asked,
-//! or a member tells nothing of itself.
+//! Source of truth: `/readyz` of each expected API server at its own address, the nodes' role labels, and the
+//! `EtcdIsVoter` condition (k3s, RKE2). Only the etcd leader writes that condition and it can be stale, so the gate
+//! also checks its heartbeat and the node's readiness and Lease.
 //!
-//! Without that condition, members are found by their static pods, on Talos by the control-plane label, or in the
-//! configuration. If none is found, the gate warns. An external datastore is covered by each server's `/readyz`.
+//! Without that condition, members are found by their static pods, by the control-plane label on Talos, or in the
+//! configuration. The gate warns if it finds none. Each server's `/readyz` covers an external datastore.
+//!
+//! When unknown: a server was not queried, its response is inconclusive, or a member reports no status.
 
 pub(super) mod etcd;
 
@@ -21,7 +22,6 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::facts::{Lease, Node};
 use crate::matrix::{ApiServer, Readiness};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::ControlPlane,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -56,10 +56,10 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     apart
 }
 
-/// The evidence field of a last control-plane node.
+/// The evidence field that marks the last working control-plane node.
 const OTHER_SERVERS: &str = "other Ready control-plane nodes";
 
-/// Whether a finding of the start says that the API goes down with the target.
+/// Whether a finding from start predicts an API outage while the target is down.
 pub(crate) fn predicts_api_outage(finding: &Finding) -> bool {
     finding.evidence.iter().any(|one| [OTHER_SERVERS, etcd::REMAINING_VOTERS].contains(&one.field.as_str()))
 }
@@ -77,8 +77,8 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         Read::Absent | Read::NotQueried => {
             if !may_be_a_dump(input) {
-                let evidence = Evidence::new(SourceId::ApiServers.as_str(), "/readyz", "not asked", "an answer");
-                draft.unknown(Reason::NotAsked, "nothing asked the API servers for /readyz", evidence);
+                let evidence = Evidence::new(SourceId::ApiServers.as_str(), "/readyz", "not queried", "a response");
+                draft.unknown(Reason::NotAsked, "the API servers were not queried for /readyz", evidence);
             }
             None
         }
@@ -89,19 +89,19 @@ fn check(input: &GateInput<'_>) -> Finding {
     let summary = summarize(servers, voters.as_deref());
     let server_expected = servers.is_none_or(|servers| !servers.is_empty());
     if !server_expected && voters.is_none() {
-        return draft.not_applicable(Reason::NotInstalled, "neither API servers nor etcd members are among the nodes");
+        return draft.not_applicable(Reason::NotInstalled, "no node runs an API server or an etcd member");
     }
     draft.finish(summary)
 }
 
 fn summarize(servers: Option<&[ApiServer]>, etcd: Option<&str>) -> String {
     let servers = match servers {
-        None => "API servers were not asked for /readyz".to_owned(),
+        None => "API servers were not queried for /readyz".to_owned(),
         Some([]) => "no API server is expected".to_owned(),
-        Some([one]) => format!("API server {} judged", one.name),
+        Some([one]) => format!("checked API server {}", one.name),
         Some(servers) => {
             let names: Vec<&str> = servers.iter().map(|server| server.name.as_str()).collect();
-            format!("API servers {} judged", names.join(", "))
+            format!("checked API servers {}", names.join(", "))
         }
     };
     format!("{servers}; {}", etcd.unwrap_or("etcd quorum is not applicable: no node runs the control plane"))
@@ -111,7 +111,7 @@ fn is_on(server: &ApiServer, node: &str) -> bool {
     server.node.as_deref().unwrap_or(&server.name) == node
 }
 
-/// Whether a server is this node's, by name or by address.
+/// Whether an API server runs on this node, matched by name or address.
 pub(super) fn serves(server: &ApiServer, node: &Node) -> bool {
     let host = server.address.rsplit_once(':').map_or(server.address.as_str(), |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');
@@ -138,16 +138,16 @@ fn check_expected_servers(
         if is_required && !servers.iter().any(|server| serves(server, node)) {
             draft.unknown(
                 Reason::APIServerNotReady,
-                format!("node {name} is labelled as control plane, and no API server on it was asked"),
-                Evidence::new(format!("Node {name}"), "/readyz", "not asked", "ready"),
+                format!("node {name} has the control-plane label, but no API server on it was queried"),
+                Evidence::new(format!("Node {name}"), "/readyz", "not queried", "ready"),
             );
         }
     }
     for server in servers {
         match (input.moment, on_target(server)) {
-            // A failing other is a matter of the queue; it does not keep the target cordoned.
+            // A failure on another node blocks later runs. It does not keep the target cordoned.
             (Moment::Verify, false) => {}
-            // The target's own sickness does not hold its cure.
+            // An unhealthy target must not block the maintenance that may fix it.
             (Moment::Start | Moment::Cordoned | Moment::Handover, true) => check_readiness(draft, server, true),
             _ => check_readiness(draft, server, false),
         }
@@ -163,16 +163,16 @@ fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
         Readiness::Unknown { detail } => (Status::Unknown, format!("not known to be ready: {detail}")),
     };
     let status = if on_target { Status::Warn } else { status };
-    let note = if on_target { "; it is the node to be maintained, so that does not hold it" } else { "" };
+    let note = if on_target { "; this does not block, because it runs on the target" } else { "" };
     let (name, address) = (&server.name, &server.address);
     let message = format!("API server {name} ({address}) is {value}{note}");
     let evidence = Evidence::new(format!("API server {name}"), "/readyz", value, "ready");
     draft.add(status, Reason::APIServerNotReady, message, None, vec![evidence]);
 }
 
-/// kubereboot/kured#841: the last working control-plane node is not touched, whatever etcd says.
-/// Where there is only one it is told: the API is away as long as the node. The others are looked at
-/// whatever the target is: a lost label makes it no worker.
+/// Protects the last working control-plane node, regardless of etcd (kubereboot/kured#841). With a single control-plane
+/// node, it warns that the API goes down with the node. The other nodes are checked for every target, because the
+/// target may have lost its role label.
 fn check_last_control_plane(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
@@ -191,12 +191,12 @@ fn check_last_control_plane(
     let field = OTHER_SERVERS;
     if others.is_empty() {
         if !own.is_empty() && nodes.complete {
-            let message = format!("{target} is the only control-plane node: the API is away while it is down");
+            let message = format!("{target} is the only control-plane node: the API is unavailable while it is down");
             let evidence = Evidence::new(format!("Node {target}"), field, "there are none", ">= 1");
             draft.warn(Reason::APIServerNotReady, message, evidence);
         }
     } else if !others.iter().any(working) {
-        let message = format!("none of the {} control-plane nodes beside {target} is Ready", others.len());
+        let message = format!("no control-plane node other than {target} is Ready ({} checked)", others.len());
         let evidence = Evidence::new(format!("Node {target}"), field, "0", ">= 1");
         draft.block(Reason::APIServerNotReady, message, evidence);
     }
@@ -222,7 +222,7 @@ mod tests {
     const VOTER: Reason = Reason::EtcdMemberNotVoter;
     const STALE: Reason = Reason::EtcdHeartbeatStale;
     const PASS_MESSAGE: &str =
-        "API servers worker1, worker2, worker3 judged; 2 of 3 etcd voters are healthy without worker2, quorum is 2";
+        "checked API servers worker1, worker2, worker3; 2 of 3 etcd voters healthy without worker2, quorum is 2";
 
     fn node<'a>(world: &'a mut World, name: &str) -> &'a mut Value {
         world.named(SourceId::Nodes, name)
@@ -259,7 +259,7 @@ mod tests {
         }
     }
 
-    /// Two more servers, `worker4` and `worker5`, that only vote.
+    /// Adds two etcd-only nodes, `worker4` and `worker5`.
     fn five_voters(world: &mut World) {
         for name in ["worker4", "worker5"] {
             let mut more = super::super::testing::node(name);
@@ -305,7 +305,7 @@ mod tests {
             let mut world = World::healthy();
             mutate(&mut world);
             let mut case = world.case();
-            // Rows without etcd members are about API servers. `etcd/tests.rs` has the discovery of members.
+            // Rows without etcd members test the API servers. `etcd/tests.rs` tests member discovery.
             case.settings.control_plane.external_datastore = true;
             configure(&mut case);
             let finding = case.evaluate(&GATE);
@@ -320,23 +320,25 @@ mod tests {
     #[rustfmt::skip]
     const SERVERS: &[Row] = &[
         ("healthy", same, start, PASS, Reason::Passed, PASS_MESSAGE),
-        ("k3s#14629: a server that no tunnel reaches is ready all the same; the matrix shows it", same, |case| at(case, Moment::Handover), PASS, Reason::Passed, PASS_MESSAGE),
+        ("k3s#14629: a server without tunnels is still ready; the matrix detects it", same, |case| at(case, Moment::Handover), PASS, Reason::Passed, PASS_MESSAGE),
         ("a server's etcd check fails", same, |case| set_readiness(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
-        ("a server withholds why", same, |case| set_readiness(case, 0, Readiness::NotReady { failing: vec![] }), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready"),
+        ("a server gives no reason", same, |case| set_readiness(case, 0, Readiness::NotReady { failing: vec![] }), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready"),
         ("a server does not answer", same, |case| set_readiness(case, 2, Readiness::Unreachable { detail: "connection refused".to_owned() }), BLOCK, SERVER, "API server worker3 (10.0.0.3:6443) is not reachable: connection refused"),
-        ("an answer that proves nothing", same, |case| set_readiness(case, 2, Readiness::Unknown { detail: "401".to_owned() }), UNKNOWN, SERVER, "API server worker3 (10.0.0.3:6443) is not known to be ready: 401"),
-        ("the target's own sickness does not hold its cure", same, |case| set_readiness(case, 1, etcd_failed()), WARN, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed; it is the node to be maintained, so that does not hold it"),
-        ("a dead server dropped out of the list", same, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), UNKNOWN, SERVER, "node worker3 is labelled as control plane, and no API server on it was asked"),
-        ("a server known by its address only", same, |case| if let Observation::Known { value, .. } = &mut case.facts.api_servers { value[0].node = None; value[0].name = "10.0.0.1".to_owned(); }, PASS, Reason::Passed, "API servers 10.0.0.1, worker2, worker3 judged; 2 of 3 etcd voters are healthy without worker2, quorum is 2"),
-        ("labels and no server at all", kubeadm, |case| case.facts.api_servers = api_servers(&[]), UNKNOWN, SERVER, "node worker1 is labelled as control plane, and no API server on it was asked; and 2 more"),
-        ("a managed control plane", |world| workers(world, &NODES), |case| case.facts.api_servers = api_servers(&[]), Status::NotApplicable, Reason::NotInstalled, "neither API servers nor etcd members are among the nodes"),
-        ("a dump: etcd alone is judged", same, |case| case.facts.api_servers = Observation::NotAsked, PASS, Reason::Passed, "API servers were not asked for /readyz; 2 of 3 etcd voters are healthy without worker2, quorum is 2"),
-        ("a run always asks", same, |case| { at(case, Moment::Handover); case.facts.api_servers = Observation::NotAsked; }, UNKNOWN, Reason::NotAsked, "nothing asked the API servers for /readyz"),
-        ("servers failed", same, |case| case.facts.api_servers = Observation::Failed { kind: FailureKind::Timeout, detail: "10 s".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "api-servers could not be read (timeout): 10 s"),
-        ("servers stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.api_servers { *at = now() - jiff::SignedDuration::from_secs(61) }, UNKNOWN, Reason::ObservationStale, "what is known of api-servers is 61 s old, allowed are 60 s"),
-        ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotAsked, BLOCK, SERVER, "none of the 2 control-plane nodes beside worker2 is Ready"),
-        ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotAsked, WARN, SERVER, "worker2 is the only control-plane node: the API is away while it is down"),
-        ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), PASS, Reason::Passed, "API servers worker1, worker2 judged; the datastore is declared external"),
+        ("an inconclusive response", same, |case| set_readiness(case, 2, Readiness::Unknown { detail: "401".to_owned() }), UNKNOWN, SERVER, "API server worker3 (10.0.0.3:6443) is not known to be ready: 401"),
+        ("an unhealthy server on the target only warns", same, |case| set_readiness(case, 1, etcd_failed()), WARN, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed; this does not block, because it runs \
+             on the target"),
+        ("a dead server dropped out of the list", same, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), UNKNOWN, SERVER, "node worker3 has the control-plane label, but no API server on it was queried"),
+        ("a server known by its address only", same, |case| if let Observation::Known { value, .. } = &mut case.facts.api_servers { value[0].node = None; value[0].name = "10.0.0.1".to_owned(); }, PASS, Reason::Passed, "checked API servers 10.0.0.1, worker2, worker3; 2 of 3 etcd voters healthy without worker2, quorum \
+             is 2"),
+        ("labels and no server at all", kubeadm, |case| case.facts.api_servers = api_servers(&[]), UNKNOWN, SERVER, "node worker1 has the control-plane label, but no API server on it was queried; and 2 more"),
+        ("a managed control plane", |world| workers(world, &NODES), |case| case.facts.api_servers = api_servers(&[]), Status::NotApplicable, Reason::NotInstalled, "no node runs an API server or an etcd member"),
+        ("a dump: only etcd is checked", same, |case| case.facts.api_servers = Observation::NotAsked, PASS, Reason::Passed, "API servers were not queried for /readyz; 2 of 3 etcd voters healthy without worker2, quorum is 2"),
+        ("a run requires data", same, |case| { at(case, Moment::Handover); case.facts.api_servers = Observation::NotAsked; }, UNKNOWN, Reason::NotAsked, "the API servers were not queried for /readyz"),
+        ("servers failed", same, |case| case.facts.api_servers = Observation::Failed { kind: FailureKind::Timeout, detail: "10 s".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "cannot read api-servers (timeout): 10 s"),
+        ("servers stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.api_servers { *at = now() - jiff::SignedDuration::from_secs(61) }, UNKNOWN, Reason::ObservationStale, "data for api-servers is stale: 1m1s old (limit 1m)"),
+        ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotAsked, BLOCK, SERVER, "no control-plane node other than worker2 is Ready (2 checked)"),
+        ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotAsked, WARN, SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down"),
+        ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), PASS, Reason::Passed, "checked API servers worker1, worker2; the datastore is declared external"),
         ("external datastore: another server does not reach it", kubeadm, |case| set_readiness(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
     ];
 
@@ -344,42 +346,43 @@ mod tests {
     const ETCD: &[Row] = &[
         ("k3s#10942: another member is not Ready", |world| ready(world, "worker1", "Unknown"), start, BLOCK, QUORUM, "etcd member: node worker1 is not Ready: Unknown (KubeletReady); and 1 more"),
         ("k3s#11349: it fails while the target is drained", |world| ready(world, "worker1", "Unknown"), |case| at(case, Moment::Cordoned), BLOCK, QUORUM, "etcd member: node worker1 is not Ready: Unknown (KubeletReady); and 1 more"),
-        ("a member's Lease is old: its condition outlives the truth", |world| world.of(SourceId::Leases)[0] = node_lease("worker1", 41), start, BLOCK, QUORUM, "etcd member worker1 does not renew its Lease: 41 s ago; and 1 more"),
-        ("k3s#2281: one member at a time", |world| in_flight(world, "worker3"), start, BLOCK, QUORUM, "etcd member worker3 is in maintenance by another run; and 1 more"),
-        ("k3s#8496: a learner that is stuck", |world| learner(world, "worker3"), start, BLOCK, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-        ("k3s#8496: a worker waits for it too", |world| { workers(world, &["worker2"]); learner(world, "worker3"); }, start, BLOCK, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-        ("the target itself is a learner", |world| learner(world, "worker2"), start, WARN, VOTER, "the node itself, worker2, is no etcd voter: EtcdIsVoter is False (MemberIsLearner)"),
-        ("Unknown", |world| voter(world, "worker3")["status"] = json!("Unknown"), start, UNKNOWN, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is Unknown (MemberNotLearner)"),
-        ("no condition", |world| without_voter_condition(world, "worker3"), start, UNKNOWN, VOTER, "etcd member worker3 has no condition EtcdIsVoter (k3s and RKE2 write it since 1.26.11, 1.27.8, 1.28.4)"),
+        ("a member's Lease is old: its condition is stale", |world| world.of(SourceId::Leases)[0] = node_lease("worker1", 41), start, BLOCK, QUORUM, "etcd member worker1 is not renewing its Lease (last renewal: 41s ago); and 1 more"),
+        ("k3s#2281: one member at a time", |world| in_flight(world, "worker3"), start, BLOCK, QUORUM, "etcd member worker3 is under maintenance by another run; and 1 more"),
+        ("k3s#8496: a learner that is stuck", |world| learner(world, "worker3"), start, BLOCK, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+        ("k3s#8496: a worker waits for it too", |world| { workers(world, &["worker2"]); learner(world, "worker3"); }, start, BLOCK, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+        ("the target itself is a learner", |world| learner(world, "worker2"), start, WARN, VOTER, "the target worker2 is not an etcd voter: EtcdIsVoter is False (MemberIsLearner)"),
+        ("Unknown", |world| voter(world, "worker3")["status"] = json!("Unknown"), start, UNKNOWN, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is Unknown (MemberNotLearner)"),
+        ("no condition", |world| without_voter_condition(world, "worker3"), start, UNKNOWN, VOTER, "etcd member worker3 has no EtcdIsVoter condition (k3s and RKE2 write it since 1.26.11, 1.27.8, 1.28.4)"),
         ("the boundary: a heartbeat of 600 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(600)), start, PASS, Reason::Passed, PASS_MESSAGE),
-        ("a heartbeat of 601 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(601)), start, BLOCK, STALE, "the last EtcdIsVoter heartbeat of worker3 proves nothing: 601 s ago, limit 600 s; and 1 more"),
-        ("no heartbeat", |world| voter(world, "worker3")["lastHeartbeatTime"] = Value::Null, start, UNKNOWN, STALE, "the last EtcdIsVoter heartbeat of worker3 proves nothing: missing, limit 600 s"),
-        ("two voters", |world| workers(world, &["worker1"]), start, BLOCK, QUORUM, "1 of 2 etcd voters are healthy without worker2, quorum is 2; and 1 more"),
-        ("one voter", |world| workers(world, &["worker1", "worker3"]), start, BLOCK, QUORUM, "0 of 1 etcd voters are healthy without worker2, quorum is 1; and 1 more"),
-        ("one voter, loss allowed", |world| workers(world, &["worker1", "worker3"]), |case| case.settings.control_plane.allow_quorum_loss = true, WARN, SERVER, "worker2 is the only control-plane node: the API is away while it is down; and 1 more"),
-        ("two voters, loss allowed", |world| workers(world, &["worker1"]), |case| case.settings.control_plane.allow_quorum_loss = true, WARN, Reason::EtcdVotersEven, "2 etcd voters bear no more losses than 1; and 1 more"),
-        ("an allowed loss allows no sick member", |world| learner(world, "worker3"), |case| case.settings.control_plane.allow_quorum_loss = true, BLOCK, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-        ("two voters, the target is a worker", |world| workers(world, &["worker2"]), start, WARN, Reason::EtcdVotersEven, "2 etcd voters bear no more losses than 1"),
+        ("a heartbeat of 601 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(601)), start, BLOCK, STALE, "etcd member worker3 has no recent EtcdIsVoter heartbeat (last: 10m1s ago, limit 10m); and 1 more"),
+        ("no heartbeat", |world| voter(world, "worker3")["lastHeartbeatTime"] = Value::Null, start, UNKNOWN, STALE, "etcd member worker3 has no recent EtcdIsVoter heartbeat (last: missing, limit 10m)"),
+        ("two voters", |world| workers(world, &["worker1"]), start, BLOCK, QUORUM, "1 of 2 etcd voters healthy without worker2, quorum is 2; and 1 more"),
+        ("one voter", |world| workers(world, &["worker1", "worker3"]), start, BLOCK, QUORUM, "0 of 1 etcd voter healthy without worker2, quorum is 1; and 1 more"),
+        ("one voter, loss allowed", |world| workers(world, &["worker1", "worker3"]), |case| case.settings.control_plane.allow_quorum_loss = true, WARN, SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down; and 1 more"),
+        ("two voters, loss allowed", |world| workers(world, &["worker1"]), |case| case.settings.control_plane.allow_quorum_loss = true, WARN, Reason::EtcdVotersEven, "2 etcd voters tolerate no more failures than 1 would; and 1 more"),
+        ("allow_quorum_loss does not allow an unhealthy member", |world| learner(world, "worker3"), |case| case.settings.control_plane.allow_quorum_loss = true, BLOCK, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+        ("two voters, the target is a worker", |world| workers(world, &["worker2"]), start, WARN, Reason::EtcdVotersEven, "2 etcd voters tolerate no more failures than 1 would"),
         ("five voters, one more not Ready: quorum holds, and it blocks", |world| { five_voters(world); ready(world, "worker5", "False"); }, start, BLOCK, QUORUM, "etcd member: node worker5 is not Ready: False (KubeletReady)"),
-        ("five voters", five_voters, start, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 4 of 5 etcd voters are healthy without worker2, quorum is 3"),
-        ("a lost label makes no member vanish", |world| { node(world, "worker3")["metadata"]["labels"] = json!({}); learner(world, "worker3"); }, start, BLOCK, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+        ("five voters", five_voters, start, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; 4 of 5 etcd voters healthy without worker2, quorum is 3"),
+        ("a lost label makes no member vanish", |world| { node(world, "worker3")["metadata"]["labels"] = json!({}); learner(world, "worker3"); }, start, BLOCK, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
         ("a malformed node: how many vote is not known", |world| drop(node(world, "worker3")["status"].as_object_mut().and_then(|status| status.remove("nodeInfo"))), start, UNKNOWN, Reason::ObservationMalformed, "Node worker3: status.nodeInfo is missing"),
     ];
 
     #[rustfmt::skip]
     const AFTER: &[Row] = &[
-        ("verify: confirmed since the return", same, verify, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; etcd member worker2 votes since its return"),
-        ("verify: the heartbeat is from before", |world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)), verify, BLOCK, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (up to 6 min)"),
-        ("verify: it is a learner", |world| learner(world, "worker2"), verify, BLOCK, VOTER, "etcd member worker2 is no voter: EtcdIsVoter is False (MemberIsLearner)"),
-        ("verify: the return is not known", same, |case| { verify(case); case.run.as_mut().expect("a run").returned_at = None; }, UNKNOWN, STALE, "it is not known when worker2 came back, so its EtcdIsVoter heartbeat proves nothing"),
+        ("verify: confirmed since the return", same, verify, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+        ("verify: the heartbeat is from before", |world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)), verify, BLOCK, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this can \
+             take up to 6m)"),
+        ("verify: it is a learner", |world| learner(world, "worker2"), verify, BLOCK, VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
+        ("verify: the return is not known", same, |case| { verify(case); case.run.as_mut().expect("a run").returned_at = None; }, UNKNOWN, STALE, "cannot check the EtcdIsVoter heartbeat of worker2: the time of its return is unknown"),
         ("verify: its server is not ready", same, |case| { verify(case); set_readiness(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
-        ("verify: its server was not asked", same, |case| { verify(case); if let Observation::Known { value, .. } = &mut case.facts.api_servers { value.remove(1); } }, UNKNOWN, SERVER, "node worker2 is labelled as control plane, and no API server on it was asked"),
-        ("verify: a failing other does not keep it cordoned", |world| learner(world, "worker3"), |case| { verify(case); set_readiness(case, 0, etcd_failed()); }, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; etcd member worker2 votes since its return"),
-        ("verify: a worker has neither", |world| workers(world, &["worker2"]), verify, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; worker2 is no etcd member"),
-        ("settle: whole", same, settle, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 3 etcd voters are healthy"),
-        ("settle: its own record is no other's", |world| in_flight(world, "worker2"), settle, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 3 etcd voters are healthy"),
+        ("verify: its server was not queried", same, |case| { verify(case); if let Observation::Known { value, .. } = &mut case.facts.api_servers { value.remove(1); } }, UNKNOWN, SERVER, "node worker2 has the control-plane label, but no API server on it was queried"),
+        ("verify: a failure on another node does not keep it cordoned", |world| learner(world, "worker3"), |case| { verify(case); set_readiness(case, 0, etcd_failed()); }, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+        ("verify: a worker has neither", |world| workers(world, &["worker2"]), verify, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; worker2 is not an etcd member"),
+        ("settle: healthy", same, settle, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; 3 etcd voters healthy"),
+        ("settle: its own Maintenance is ignored", |world| in_flight(world, "worker2"), settle, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; 3 etcd voters healthy"),
         ("settle: its server", same, |case| { settle(case); set_readiness(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
-        ("settle: its member", |world| learner(world, "worker2"), settle, BLOCK, VOTER, "etcd member worker2 is no voter: EtcdIsVoter is False (MemberIsLearner)"),
+        ("settle: its member", |world| learner(world, "worker2"), settle, BLOCK, VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
         ("settle: another's server", same, |case| { settle(case); set_readiness(case, 0, etcd_failed()); }, BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
     ];
 

@@ -1,8 +1,10 @@
-//! Gate `coredns-hpa`: the autoscaler that holds two DNS replicas really scales.
+//! Gate `coredns-hpa`: the autoscaler that maintains two DNS replicas is working.
 //!
-//! *Source of truth*: `autoscaling/v2` HorizontalPodAutoscalers whose `scaleTargetRef` is the Deployment behind the
-//! DNS Service (`status.conditions[ScalingActive]`), and Lease `kube-system/kube-controller-manager`: a dead
-//! controller manager leaves `True` behind for ever. *When unknown*: a list was not read, or that Lease is absent.
+//! Source of truth: `status.conditions[ScalingActive]` of the `autoscaling/v2` HorizontalPodAutoscalers that target the
+//! Deployment behind the DNS Service. The gate also reads Lease `kube-system/kube-controller-manager`, because the
+//! condition stays `True` when the controller manager is down.
+//!
+//! When unknown: a list could not be read, or that Lease does not exist.
 
 use jiff::SignedDuration;
 
@@ -12,7 +14,6 @@ use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Deployment, HorizontalPodAutoscaler, Lease, Node, TriState};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsHpa,
     moments: &[Moment::Start, Moment::Settle],
@@ -32,15 +33,15 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::CoreDNSFloorMissing,
     ],
     default_policy: Policy::Require,
-    doc: "the autoscaler that holds two DNS replicas really scales",
+    doc: "the autoscaler that maintains two DNS replicas is working",
     check,
     options: Options { batch: Batch::Uniform, ..Options::DEFAULT },
 };
 
-/// The controller manager's Lease: namespace and name, on every distribution that elects a leader.
+/// The namespace and name of the controller manager's Lease, on every distribution that uses leader election.
 const CONTROLLER_MANAGER: (&str, &str) = ("kube-system", "kube-controller-manager");
-/// Least age in seconds from which that Lease counts as not renewed. Twice its own duration (15 s by default) is less
-/// than an observation may be old (30 s) and a change of leader takes.
+/// The minimum age at which that Lease counts as expired, in seconds. Twice its duration (15s by default) would not
+/// cover the age of an observation (up to 30s) plus a leader change.
 const CONTROLLER_MANAGER_MAX_AGE_SECONDS: i64 = 60;
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -57,7 +58,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let deployments = services.and_then(|services| dns::deployments(&mut draft, input, &services));
     let (Some((behind, all)), Some(autoscalers)) = (deployments, autoscalers) else { return draft.finish("") };
     if behind.is_empty() {
-        return draft.not_applicable(Reason::NotInstalled, "no Deployment is behind the DNS Service");
+        return draft.not_applicable(Reason::NotInstalled, "no Deployment backs the DNS Service");
     }
     let mut active_autoscalers = Vec::new();
     let mut unscaled = Vec::new();
@@ -86,7 +87,8 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 fn pass_message(active_autoscalers: &[&HorizontalPodAutoscaler]) -> String {
     let one = |each: &&HorizontalPodAutoscaler| {
-        format!("{} scales: {} replicas, at least {}", object(each), each.current_replicas, each.min_replicas)
+        let replicas = crate::text::count(each.current_replicas, "replica");
+        format!("{} is active: {replicas} (minimum {})", object(each), each.min_replicas)
     };
     active_autoscalers.iter().map(one).collect::<Vec<_>>().join("; ")
 }
@@ -99,8 +101,8 @@ fn targets(autoscaler: &HorizontalPodAutoscaler, deployment: &Deployment) -> boo
     autoscaler.target.0 == "Deployment" && autoscaler.target.1 == deployment.metadata.name
 }
 
-/// Whether a Deployment is a cluster-proportional autoscaler: by its image, or by the labels that the Kubernetes
-/// addon, RKE2 and AKS give it. Its target is an argument that is not read: in the DNS namespace it scales DNS.
+/// Whether a Deployment is a cluster-proportional autoscaler, judging by its image or by the labels that the Kubernetes
+/// addon, RKE2 and AKS use. Its target argument is not read. One in the DNS namespace is assumed to scale DNS.
 fn is_proportional_autoscaler(deployment: &Deployment) -> bool {
     let label = deployment.pod_labels.get(crate::api::names::LABEL_DNS.0).map(String::as_str);
     matches!(label, Some("kube-dns-autoscaler" | "coredns-autoscaler"))
@@ -129,20 +131,20 @@ fn check_conflict(
     }
 }
 
-/// Missing is not scaling: right after its creation an autoscaler has no conditions, and it has done nothing yet.
-/// Unknown condition types, and `ScalingLimited` (`True` is the rest state of a quiet autoscaler), say nothing here.
+/// A missing condition counts as inactive, because a new autoscaler has no conditions until it first runs. Unknown
+/// condition types are ignored. So is `ScalingLimited`, which is `True` for an idle autoscaler.
 fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let object = object(autoscaler);
     let condition = |kind: &str| autoscaler.conditions.iter().find(|condition| condition.kind == kind);
     let Some(active) = condition("ScalingActive") else {
         draft.block(
             Reason::HPAScalingInactive,
-            format!("{object} does not scale: condition ScalingActive is missing"),
+            format!("{object} is inactive: condition ScalingActive is missing"),
             Evidence::new(object, "status.conditions[ScalingActive]", "missing", "True"),
         );
         return;
     };
-    // AbleToScale is written in every sync; where it is False, ScalingActive is left from a better time.
+    // The controller writes AbleToScale in every sync. When it is False, ScalingActive is stale.
     let able = condition("AbleToScale");
     for failing in [Some(active), able].into_iter().flatten().filter(|each| each.status != TriState::True) {
         let value = format!("{} ({})", failing.status.as_str(), failing.reason);
@@ -154,7 +156,7 @@ fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
         draft.add(
             Status::Block,
             Reason::HPAScalingInactive,
-            format!("{object} does not scale: {} is {value}{detail}", failing.kind),
+            format!("{object} is inactive: {} is {value}{detail}", failing.kind),
             failing.last_transition,
             vec![Evidence::new(&object, format!("status.conditions[{}]", failing.kind), value, "True")],
         );
@@ -167,36 +169,36 @@ fn check_min_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, autoscaler: 
         let (object, value) = (object(autoscaler), autoscaler.min_replicas);
         draft.block(
             Reason::HPAFloorTooLow,
-            format!("{object} may go down to {value} DNS replicas, wanted at least {wanted}"),
+            format!("{object} has minReplicas {value}, expected at least {wanted}"),
             Evidence::new(object, "spec.minReplicas", value.to_string(), format!(">= {wanted}")),
         );
     }
 }
 
-/// Conditions outlive the truth: with fewer replicas than the minimum the controller scales without touching them.
+/// Detects stale conditions. Below the minimum, the controller scales without updating them.
 fn check_status_is_current(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let object = object(autoscaler);
     let (current, least) = (autoscaler.current_replicas, autoscaler.min_replicas);
     if current < least {
         draft.block(
             Reason::HPAStale,
-            format!("{object} has not reached its minimum: {current} of {least} replicas"),
+            format!("{object} is below its minimum: expected at least {least}, found {current}"),
             Evidence::new(&object, "status.currentReplicas", current.to_string(), format!(">= {least}")),
         );
     }
-    // Autoscalers got generations in 2026 only (kubernetes#138228): where neither is set there is nothing to compare.
+    // Older autoscalers have no generation (kubernetes#138228). If neither field is set, there is nothing to compare.
     let (seen, wanted) = (autoscaler.observed_generation.unwrap_or(0), autoscaler.metadata.generation.unwrap_or(0));
     if seen != wanted {
         draft.block(
             Reason::HPAStale,
-            format!("the status of {object} is of generation {seen}, the spec of {wanted}"),
+            format!("the status of {object} is stale: observedGeneration is {seen}, expected {wanted}"),
             Evidence::new(&object, "status.observedGeneration", seen.to_string(), wanted.to_string()),
         );
     }
 }
 
-/// One k3s server without etcd elects no leader. Its controller manager is in the process of the API server, which has
-/// just answered.
+/// A single k3s server without etcd does not use leader election. Its controller manager runs in the same process as
+/// the API server, which has just responded.
 fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let Some(nodes) = read_built_in(draft, SourceId::Nodes, &input.facts.nodes) else { return false };
     let servers: Vec<&Node> =
@@ -206,8 +208,8 @@ fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bo
         && server.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|kind| kind == "k3s")
 }
 
-/// Any other cluster that shows no such Lease (some managed control planes) cannot prove that its autoscalers are
-/// alive: unknown, and the policy of this gate is the way out.
+/// On any other cluster without this Lease, such as some managed control planes, the result is unknown. Users can relax
+/// the gate's policy there.
 fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
     let (namespace, name) = CONTROLLER_MANAGER;
     let object = format!("Lease {namespace}/{name}");
@@ -218,7 +220,7 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
         }
         draft.unknown(
             Reason::HPAStale,
-            format!("{object} is absent: nothing proves that autoscalers are kept up to date"),
+            format!("{object} does not exist, so maint cannot verify that autoscalers are being updated"),
             Evidence::new(object, "spec.renewTime", "absent", "a fresh renewal"),
         );
         return;
@@ -226,17 +228,18 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
     let limit = lease.duration_seconds.unwrap_or(0).saturating_mul(2).max(CONTROLLER_MANAGER_MAX_AGE_SECONDS);
     let age = lease.renew_time.map(|renewed| input.now.duration_since(renewed));
     let value = match age {
-        _ if lease.holder.is_empty() => "held by nobody".to_owned(),
+        _ if lease.holder.is_empty() => "released".to_owned(),
         Some(age) if age <= SignedDuration::from_secs(limit) => return,
-        Some(age) => format!("renewed {} s ago", age.as_secs()),
+        Some(age) => format!("renewed {} ago", crate::text::duration(age.as_secs())),
         None => "never renewed".to_owned(),
     };
-    let message = format!("no controller manager keeps autoscalers up to date: {object} is {value}, limit {limit} s");
-    let evidence = Evidence::new(object, "spec.renewTime", value, format!("<= {limit} s"));
+    let limit = crate::text::duration(limit);
+    let message = format!("no controller manager is updating autoscalers: {object} was {value} (limit {limit})");
+    let evidence = Evidence::new(object, "spec.renewTime", value, format!("<= {limit}"));
     draft.add(Status::Block, Reason::HPAStale, message, lease.renew_time, vec![evidence]);
 }
 
-/// Without an autoscaler this gate has nothing to judge; it warns where nothing else holds the replicas.
+/// Handles a cluster without an autoscaler. Warns if nothing else maintains the replica count.
 fn without_autoscaler<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
@@ -245,7 +248,7 @@ fn without_autoscaler<'a>(
     complete: bool,
 ) -> String {
     if let Some(holder) = all.iter().find(|each| is_proportional_autoscaler(each) && each.ready_replicas > 0) {
-        return format!("no HorizontalPodAutoscaler; Deployment {} holds the replicas", holder.metadata.full_name());
+        return format!("no HorizontalPodAutoscaler; Deployment {} scales the replicas", holder.metadata.full_name());
     }
     let budgets = read_built_in(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
     let Some(budgets) = budgets else { return String::new() };
@@ -254,21 +257,21 @@ fn without_autoscaler<'a>(
     let mut summary = Vec::new();
     for deployment in behind {
         let object = format!("Deployment {}", deployment.metadata.full_name());
-        // A budget that demands no healthy pod, or has counted none, holds nothing.
+        // A budget that requires no healthy pod, or that matches no pod, protects nothing.
         let holds = budgets.items.iter().find(|budget| {
             budget.desired_healthy >= 1
                 && budget.expected_pods >= 1
                 && budget.selector.as_ref().is_some_and(|selector| selector.matches(&deployment.pod_labels))
         });
         if let Some(budget) = holds {
-            let (name, least) = (budget.metadata.full_name(), budget.desired_healthy);
-            summary.push(format!("PodDisruptionBudget {name} keeps {least} replicas of {object}"));
+            let (name, least) = (budget.metadata.full_name(), crate::text::count(budget.desired_healthy, "replica"));
+            summary.push(format!("PodDisruptionBudget {name} protects {least} of {object}"));
         } else if complete && budgets.complete {
             let replicas = deployment.replicas;
             draft.warn(
                 Reason::CoreDNSFloorMissing,
                 format!(
-                    "nothing holds the replicas of {object} (it has {replicas}): no autoscaler, no PodDisruptionBudget"
+                    "{object} (replicas: {replicas}) has no autoscaler or PodDisruptionBudget to maintain a minimum"
                 ),
                 Evidence::new(object, "autoscalers and budgets", "none", "one"),
             );
@@ -292,7 +295,7 @@ mod tests {
     const PASS: Status = Status::Pass;
     const UNKNOWN: Status = Status::Unknown;
     const INACTIVE: Reason = Reason::HPAScalingInactive;
-    const SCALES: &str = "HorizontalPodAutoscaler kube-system/coredns scales: 2 replicas, at least 2";
+    const SCALES: &str = "HorizontalPodAutoscaler kube-system/coredns is active: 2 replicas (minimum 2)";
 
     fn hpa(world: &mut World) -> &mut Value {
         world.named(SourceId::HorizontalPodAutoscalers, "coredns")
@@ -337,39 +340,54 @@ mod tests {
     #[rustfmt::skip]
     const ROWS: &[Row] = &[
         ("quiet: ScalingLimited True/TooFewReplicas at the minimum", same, start, PASS, Reason::Passed, SCALES),
-        ("kubernetes#55418: conditions missing after a restart", |world| hpa(world)["status"]["conditions"] = Value::Null, start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: condition ScalingActive is missing"),
-        ("just created: no status", |world| drop(hpa(world).as_object_mut().and_then(|hpa| hpa.remove("status"))), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: condition ScalingActive is missing; and 1 more"),
-        ("metrics-server#906: no metrics", |world| *active(world) = json!({"type": "ScalingActive", "status": "False", "reason": "FailedGetResourceMetric", "message": "no metrics returned from resource metrics API", "lastTransitionTime": ago(180)}), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: ScalingActive is False (FailedGetResourceMetric): no metrics returned from resource metrics API"),
-        ("kubernetes#102017: the same after the return", |world| *active(world) = json!({"type": "ScalingActive", "status": "False", "reason": "FailedGetResourceMetric"}), settle, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: ScalingActive is False (FailedGetResourceMetric)"),
-        ("Unknown is not scaling", |world| active(world)["status"] = json!("Unknown"), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: ScalingActive is Unknown (ValidMetricFound)"),
-        ("the Deployment was scaled to zero", |world| { active(world)["status"] = json!("False"); active(world)["reason"] = json!("ScalingDisabled"); hpa(world)["status"]["currentReplicas"] = json!(0); }, start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: ScalingActive is False (ScalingDisabled); and 1 more"),
-        ("it computes and cannot write", |world| hpa(world)["status"]["conditions"][0] = json!({"type": "AbleToScale", "status": "False", "reason": "FailedUpdateScale"}), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns does not scale: AbleToScale is False (FailedUpdateScale)"),
-        ("an unknown condition type says nothing", |world| hpa(world)["status"]["conditions"][2] = json!({"type": "ScaledToZero", "status": "False"}), start, PASS, Reason::Passed, SCALES),
-        ("minReplicas is 1 by default", |world| hpa(world)["spec"]["minReplicas"] = Value::Null, start, BLOCK, Reason::HPAFloorTooLow, "HorizontalPodAutoscaler kube-system/coredns may go down to 1 DNS replicas, wanted at least 2"),
-        ("one replica is accepted", |world| hpa(world)["spec"]["minReplicas"] = json!(1), |case| case.settings.coredns.min_replicas = 1, PASS, Reason::Passed, "HorizontalPodAutoscaler kube-system/coredns scales: 2 replicas, at least 1"),
-        ("below its minimum the conditions are old", |world| hpa(world)["status"]["currentReplicas"] = json!(1), start, BLOCK, Reason::HPAStale, "HorizontalPodAutoscaler kube-system/coredns has not reached its minimum: 1 of 2 replicas"),
-        ("an older generation", |world| { hpa(world)["metadata"]["generation"] = json!(3); hpa(world)["status"]["observedGeneration"] = json!(2); }, start, BLOCK, Reason::HPAStale, "the status of HorizontalPodAutoscaler kube-system/coredns is of generation 2, the spec of 3"),
+        ("kubernetes#55418: conditions missing after a restart", |world| hpa(world)["status"]["conditions"] = Value::Null, start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: condition ScalingActive is missing"),
+        ("just created: no status", |world| drop(hpa(world).as_object_mut().and_then(|hpa| hpa.remove("status"))), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: condition ScalingActive is missing; and 1 \
+             more"),
+        ("metrics-server#906: no metrics", |world| *active(world) = json!({"type": "ScalingActive", "status": "False", "reason": "FailedGetResourceMetric", "message": "no metrics returned from resource metrics API", "lastTransitionTime": ago(180)}), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: ScalingActive is False \
+             (FailedGetResourceMetric): no metrics returned from resource metrics API"),
+        ("kubernetes#102017: the same after the return", |world| *active(world) = json!({"type": "ScalingActive", "status": "False", "reason": "FailedGetResourceMetric"}), settle, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: ScalingActive is False \
+             (FailedGetResourceMetric)"),
+        ("Unknown is not scaling", |world| active(world)["status"] = json!("Unknown"), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: ScalingActive is Unknown (ValidMetricFound)"),
+        ("the Deployment was scaled to zero", |world| { active(world)["status"] = json!("False"); active(world)["reason"] = json!("ScalingDisabled"); hpa(world)["status"]["currentReplicas"] = json!(0); }, start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: ScalingActive is False (ScalingDisabled); \
+             and 1 more"),
+        ("it computes and cannot write", |world| hpa(world)["status"]["conditions"][0] = json!({"type": "AbleToScale", "status": "False", "reason": "FailedUpdateScale"}), start, BLOCK, INACTIVE, "HorizontalPodAutoscaler kube-system/coredns is inactive: AbleToScale is False (FailedUpdateScale)"),
+        ("an unknown condition type is ignored", |world| hpa(world)["status"]["conditions"][2] = json!({"type": "ScaledToZero", "status": "False"}), start, PASS, Reason::Passed, SCALES),
+        ("minReplicas is 1 by default", |world| hpa(world)["spec"]["minReplicas"] = Value::Null, start, BLOCK, Reason::HPAFloorTooLow, "HorizontalPodAutoscaler kube-system/coredns has minReplicas 1, expected at least 2"),
+        ("one replica is accepted", |world| hpa(world)["spec"]["minReplicas"] = json!(1), |case| case.settings.coredns.min_replicas = 1, PASS, Reason::Passed, "HorizontalPodAutoscaler kube-system/coredns is active: 2 replicas (minimum 1)"),
+        ("below its minimum the conditions are old", |world| hpa(world)["status"]["currentReplicas"] = json!(1), start, BLOCK, Reason::HPAStale, "HorizontalPodAutoscaler kube-system/coredns is below its minimum: expected at least 2, found 1"),
+        ("an older generation", |world| { hpa(world)["metadata"]["generation"] = json!(3); hpa(world)["status"]["observedGeneration"] = json!(2); }, start, BLOCK, Reason::HPAStale, "the status of HorizontalPodAutoscaler kube-system/coredns is stale: observedGeneration is 2, \
+             expected 3"),
         ("the boundary: controller manager 60 s ago", |world| *lease(world) = controller_manager_lease(60), start, PASS, Reason::Passed, SCALES),
-        ("the controller manager is dead", |world| *lease(world) = controller_manager_lease(61), start, BLOCK, Reason::HPAStale, "no controller manager keeps autoscalers up to date: Lease kube-system/kube-controller-manager is renewed 61 s ago, limit 60 s"),
-        ("the controller manager let go", |world| lease(world)["spec"]["holderIdentity"] = json!(""), start, BLOCK, Reason::HPAStale, "no controller manager keeps autoscalers up to date: Lease kube-system/kube-controller-manager is held by nobody, limit 60 s"),
+        ("the controller manager is dead", |world| *lease(world) = controller_manager_lease(61), start, BLOCK, Reason::HPAStale, "no controller manager is updating autoscalers: Lease kube-system/kube-controller-manager was \
+             renewed 1m1s ago (limit 1m)"),
+        ("the controller manager released its Lease", |world| lease(world)["spec"]["holderIdentity"] = json!(""), start, BLOCK, Reason::HPAStale, "no controller manager is updating autoscalers: Lease kube-system/kube-controller-manager was \
+             released (limit 1m)"),
         ("a long Lease is given twice its duration", |world| { *lease(world) = controller_manager_lease(110); lease(world)["spec"]["leaseDurationSeconds"] = json!(60); }, start, PASS, Reason::Passed, SCALES),
-        ("no Lease: a managed control plane, or one without election", |world| drop(world.of(SourceId::Leases).pop()), start, UNKNOWN, Reason::HPAStale, "Lease kube-system/kube-controller-manager is absent: nothing proves that autoscalers are kept up to date"),
+        ("no Lease: a managed control plane, or one without election", |world| drop(world.of(SourceId::Leases).pop()), start, UNKNOWN, Reason::HPAStale, "Lease kube-system/kube-controller-manager does not exist, so maint cannot verify that autoscalers \
+             are being updated"),
         ("two autoscalers on one Deployment", |world| { let mut second = dns_autoscaler(); second["metadata"]["name"] = json!("dns-two"); world.of(SourceId::HorizontalPodAutoscalers).push(second); }, start, Status::Warn, Reason::HPAConflict, "2 autoscalers set the replicas of Deployment kube-system/coredns: HorizontalPodAutoscaler kube-system/coredns, HorizontalPodAutoscaler kube-system/dns-two"),
         ("beside a proportional autoscaler (RKE2)", |world| proportional(world, "kube-dns-autoscaler", "rancher/hardened-cluster-autoscaler:v1.9.0", 1), start, Status::Warn, Reason::HPAConflict, "2 autoscalers set the replicas of Deployment kube-system/coredns: HorizontalPodAutoscaler kube-system/coredns, Deployment kube-system/kube-dns-autoscaler"),
-        ("another Deployment's autoscaler is none of ours", |world| hpa(world)["spec"]["scaleTargetRef"]["name"] = json!("metrics-server"), start, Status::Warn, Reason::CoreDNSFloorMissing, "nothing holds the replicas of Deployment kube-system/coredns (it has 2): no autoscaler, no PodDisruptionBudget"),
-        ("another namespace's autoscaler is none of ours", |world| hpa(world)["metadata"]["namespace"] = json!("web"), start, Status::Warn, Reason::CoreDNSFloorMissing, "nothing holds the replicas of Deployment kube-system/coredns (it has 2): no autoscaler, no PodDisruptionBudget"),
-        ("none, and nothing holds the floor (k3s as shipped)", no_hpa, start, Status::Warn, Reason::CoreDNSFloorMissing, "nothing holds the replicas of Deployment kube-system/coredns (it has 2): no autoscaler, no PodDisruptionBudget"),
-        ("none, a budget holds", |world| { no_hpa(world); budget(world, "kube-dns", 1); }, start, Status::NotApplicable, Reason::NotInstalled, "no HorizontalPodAutoscaler; PodDisruptionBudget kube-system/dns keeps 1 replicas of Deployment kube-system/coredns"),
-        ("none, a budget of other pods", |world| { no_hpa(world); budget(world, "web", 1); }, start, Status::Warn, Reason::CoreDNSFloorMissing, "nothing holds the replicas of Deployment kube-system/coredns (it has 2): no autoscaler, no PodDisruptionBudget"),
-        ("none, a budget that demands nothing", |world| { no_hpa(world); budget(world, "kube-dns", 0); }, start, Status::Warn, Reason::CoreDNSFloorMissing, "nothing holds the replicas of Deployment kube-system/coredns (it has 2): no autoscaler, no PodDisruptionBudget"),
-        ("none, a proportional autoscaler holds", |world| { no_hpa(world); proportional(world, "dns-scaler", "registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0", 1); }, start, Status::NotApplicable, Reason::NotInstalled, "no HorizontalPodAutoscaler; Deployment kube-system/kube-dns-autoscaler holds the replicas"),
-        ("none, a proportional autoscaler that is not ready", |world| { no_hpa(world); proportional(world, "kube-dns-autoscaler", "x", 0); }, start, Status::Warn, Reason::CoreDNSFloorMissing, "nothing holds the replicas of Deployment kube-system/coredns (it has 2): no autoscaler, no PodDisruptionBudget"),
-        ("CoreDNS as a DaemonSet", |world| { no_hpa(world); world.of(SourceId::Deployments).clear(); }, start, Status::NotApplicable, Reason::NotInstalled, "no Deployment is behind the DNS Service"),
-        ("failed", same, |case| case.facts.horizontal_pod_autoscalers = Observation::Failed { kind: FailureKind::Server, detail: "500".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "horizontal-pod-autoscalers could not be read (server): 500"),
-        ("absent, though built in", same, |case| case.facts.horizontal_pod_autoscalers = Observation::Absent { at: now() }, UNKNOWN, Reason::ObservationFailed, "the API says that horizontal-pod-autoscalers do not exist, although the kind is built in"),
-        ("stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.horizontal_pod_autoscalers { *at = now() - SignedDuration::from_secs(31) }, UNKNOWN, Reason::ObservationStale, "what is known of horizontal-pod-autoscalers is 31 s old, allowed are 30 s"),
+        ("another Deployment's autoscaler is ignored", |world| hpa(world)["spec"]["scaleTargetRef"]["name"] = json!("metrics-server"), start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \
+             a minimum"),
+        ("another namespace's autoscaler is ignored", |world| hpa(world)["metadata"]["namespace"] = json!("web"), start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \
+             a minimum"),
+        ("none, and nothing maintains a minimum (k3s as shipped)", no_hpa, start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \
+             a minimum"),
+        ("none, a budget protects the replicas", |world| { no_hpa(world); budget(world, "kube-dns", 1); }, start, Status::NotApplicable, Reason::NotInstalled, "no HorizontalPodAutoscaler; PodDisruptionBudget kube-system/dns protects 1 replica of Deployment \
+             kube-system/coredns"),
+        ("none, a budget of other pods", |world| { no_hpa(world); budget(world, "web", 1); }, start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \
+             a minimum"),
+        ("none, a budget that demands nothing", |world| { no_hpa(world); budget(world, "kube-dns", 0); }, start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \
+             a minimum"),
+        ("none, a proportional autoscaler is active", |world| { no_hpa(world); proportional(world, "dns-scaler", "registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0", 1); }, start, Status::NotApplicable, Reason::NotInstalled, "no HorizontalPodAutoscaler; Deployment kube-system/kube-dns-autoscaler scales the replicas"),
+        ("none, a proportional autoscaler that is not ready", |world| { no_hpa(world); proportional(world, "kube-dns-autoscaler", "x", 0); }, start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \
+             a minimum"),
+        ("CoreDNS as a DaemonSet", |world| { no_hpa(world); world.of(SourceId::Deployments).clear(); }, start, Status::NotApplicable, Reason::NotInstalled, "no Deployment backs the DNS Service"),
+        ("failed", same, |case| case.facts.horizontal_pod_autoscalers = Observation::Failed { kind: FailureKind::Server, detail: "500".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "cannot read horizontal-pod-autoscalers (server): 500"),
+        ("absent, though built in", same, |case| case.facts.horizontal_pod_autoscalers = Observation::Absent { at: now() }, UNKNOWN, Reason::ObservationFailed, "the API server reports that horizontal-pod-autoscalers do not exist, although the kind is built in"),
+        ("stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.horizontal_pod_autoscalers { *at = now() - SignedDuration::from_secs(31) }, UNKNOWN, Reason::ObservationStale, "data for horizontal-pod-autoscalers is stale: 31s old (limit 30s)"),
         ("malformed", |world| active(world)["status"] = json!(true), start, UNKNOWN, Reason::ObservationMalformed, "HorizontalPodAutoscaler kube-system/coredns: status.conditions[1].status is a boolean, wanted text"),
-        ("budgets failed where one would have to hold", no_hpa, |case| case.facts.pod_disruption_budgets = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "pod-disruption-budgets could not be read (forbidden): 403"),
+        ("budgets failed and there is no autoscaler", no_hpa, |case| case.facts.pod_disruption_budgets = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "cannot read pod-disruption-budgets (forbidden): 403"),
     ];
 
     #[test]
@@ -395,8 +413,8 @@ mod tests {
             let mut world = World::healthy();
             mutate(&mut world);
             let left = survivors(&GATE, &world, configure);
-            // The controller writes AbleToScale in every sync, before all else: where it is absent there was no sync,
-            // and ScalingActive is absent too, which blocks. Alone it cannot vanish.
+            // The controller writes AbleToScale first in every sync, so it cannot be the only missing condition. If it
+            // is absent, ScalingActive is absent too, which blocks.
             let able = |left: &&String| !(name.starts_with("it computes") && left.contains("conditions.0"));
             let left: Vec<&String> = left.iter().filter(able).collect();
             assert_eq!(left, Vec::<&String>::new(), "{name} ({status})");

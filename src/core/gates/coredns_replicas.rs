@@ -1,8 +1,9 @@
-//! Gate `coredns-replicas`: at least two ready, not terminating endpoints behind the DNS Service.
+//! Gate `coredns-replicas`: the DNS Service has at least two ready endpoints that are not terminating.
 //!
-//! *Source of truth*: `discovery.k8s.io` EndpointSlices of the Services labelled `k8s-app=kube-dns`
-//! (`endpoints[].conditions`), the nodes and Leases of their endpoints, and at the start the Deployment behind them.
-//! *When unknown*: a list was not read, or an endpoint that would decide cannot be placed on a node.
+//! Source of truth: `endpoints[].conditions` in the `discovery.k8s.io` EndpointSlices of the Services labeled
+//! `k8s-app=kube-dns`, and the nodes and Leases of those endpoints. At start and settle, also the backing Deployment.
+//!
+//! When unknown: a list could not be read, or the node of an endpoint that decides the result is unknown.
 
 use super::support::dns::{self, Dns, Shortage};
 use super::support::nodes;
@@ -10,7 +11,6 @@ use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::Deployment;
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsReplicas,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
@@ -24,7 +24,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: &[Reason::CoreDNSNotFound, Reason::CoreDNSReplicasInsufficient, Reason::CoreDNSRollingOut],
     default_policy: Policy::Require,
-    doc: "at least two ready, not terminating endpoints behind the DNS Service",
+    doc: "the DNS Service has at least two ready endpoints that are not terminating",
     check,
     options: Options { batch: Batch::Uniform, ..Options::DEFAULT },
 };
@@ -39,13 +39,13 @@ fn check(input: &GateInput<'_>) -> Finding {
     dns::no_worse_than_baseline(input, draft.finish(pass))
 }
 
-/// Counts, and says what a pass says.
+/// Checks the number of endpoints and returns the pass message.
 fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String {
     let (wanted, without_target) = required_endpoints(input, dns);
     let counted = dns.serving_nodes().filter(|node| !without_target || *node != input.target).count();
     let place = if without_target { format!(" not on {}", input.target) } else { String::new() };
     let noun = if counted == 1 { "endpoint" } else { "endpoints" };
-    let message = format!("{counted} ready DNS {noun}{place} behind {}, wanted {wanted}", dns.backend);
+    let message = format!("{counted} ready DNS {noun}{place} behind {} (minimum {wanted})", dns.backend);
     if counted < wanted {
         let field = if without_target { "ready endpoints not on the target" } else { "ready endpoints" };
         let lack = Shortage { reason: Reason::CoreDNSReplicasInsufficient, field, message };
@@ -55,11 +55,11 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
     format!("{message}: {}", dns.describe())
 }
 
-/// How many, and whether those on the target are left out.
+/// The required number of endpoints, and whether those on the target are excluded.
 ///
-/// After the cordon the evicted pod may have nowhere to go (k3s spreads strictly; an autoscaler that counts
-/// schedulable nodes lowers its target), so the number falls to one unless two other nodes could take it. Others
-/// count as schedulable while they are not cordoned: one that is not Ready stops the run by `nodes-ready`.
+/// After the cordon, the evicted pod may be unschedulable: k3s enforces its spread constraint, and an autoscaler that
+/// counts schedulable nodes scales down. The requirement therefore drops to one unless two other nodes are schedulable.
+/// Any uncordoned node counts, because gate `nodes-ready` blocks on one that is not Ready.
 fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
     let full = usize::try_from(input.settings.coredns.min_replicas).unwrap_or(usize::MAX);
     if input.moment != Moment::Handover {
@@ -70,16 +70,16 @@ fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
     (full.min(reachable), true)
 }
 
-/// A rollout in progress replaces the very pods that are counted; its end is waited for before a node is touched.
+/// Blocks during a rollout, which replaces the pods that this gate counts.
 fn check_rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let mut scratch = Draft::new(GateId::CorednsReplicas, input);
-    // The Services were read, and reported, with the endpoints.
+    // Errors from reading the Services were already reported with the endpoints.
     let Some(services) = dns::services(&mut scratch, input) else { return };
     let Some((behind, _)) = dns::deployments(draft, input, &services) else { return };
     for deployment in behind {
         let Some((field, value, wanted)) = rollout_lag(deployment) else { continue };
         let object = format!("Deployment {}", deployment.metadata.full_name());
-        let message = format!("{object} is being rolled out: {field} is {value}, wanted {wanted}");
+        let message = format!("{object} is being rolled out: {field} is {value}, expected {wanted}");
         let evidence = vec![Evidence::new(object, field, value, wanted)];
         draft.add(Status::Block, Reason::CoreDNSRollingOut, message, None, evidence);
     }
@@ -106,9 +106,9 @@ mod tests {
     use super::*;
     use crate::facts::{FailureKind, Observation};
 
-    /// Bends the world of a row.
+    /// Mutates the cluster of a row.
     type Mutation = fn(&mut World);
-    /// Bends the case of a row.
+    /// Configures the case of a row.
     type Configure = fn(&mut Case);
 
     type Row = (&'static str, Mutation, Configure, Status, Reason, &'static str);
@@ -177,18 +177,28 @@ mod tests {
     #[rustfmt::skip]
     fn counting() {
         check_all(vec![
-            ("healthy, exactly two", same, start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("k3s#1606: a single CoreDNS", only_one, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1"),
-            ("k3s#1606, accepted by min_replicas = 1", only_one, |case| case.settings.coredns.min_replicas = 1, PASS, Reason::Passed, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 1: coredns-a on worker1"),
-            ("a terminating pod serves on and does not count", second_terminates, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b not counted (terminating)"),
-            ("k3s#9274: stuck ContainerCreating after the restart", |world| { slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": false, "terminating": false}) }, settle, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b not counted (not ready)"),
-            ("absent conditions mean ready", |world| slice(world)["endpoints"][1]["conditions"] = json!({}), start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("a dead node's endpoint stays ready: node not Ready", |world| world.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("Unknown"), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b not counted (node worker3 is not Ready: Unknown (KubeletReady))"),
-            ("a dead node's endpoint stays ready: Lease of 41 s", |world| world.of(SourceId::Leases)[2] = node_lease("worker3", 41), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b not counted (node worker3 last renewed its Lease 41 s ago)"),
-            ("the boundary: Lease of 40 s", |world| world.of(SourceId::Leases)[2] = node_lease("worker3", 40), start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("no Lease at all", |world| drop(world.of(SourceId::Leases).remove(2)), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b not counted (node worker3 has no Lease)"),
-            ("the node is gone", |world| drop(world.of(SourceId::Nodes).remove(2)), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b not counted (node worker3 does not exist)"),
-            ("no nodeName", |world| slice(world)["endpoints"][1]["nodeName"] = Value::Null, start, UNKNOWN, Reason::ObservationMalformed, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2, and 1 cannot be placed: coredns-a on worker1, coredns-b not counted (it has no nodeName, or two)"),
+            ("healthy, exactly two", same, start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b on worker3"),
+            ("k3s#1606: a single CoreDNS", only_one, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
+            ("k3s#1606, accepted by min_replicas = 1", only_one, |case| case.settings.coredns.min_replicas = 1, PASS, Reason::Passed, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 1): coredns-a on worker1"),
+            ("a terminating pod serves on and does not count", second_terminates, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b not counted (terminating)"),
+            ("k3s#9274: stuck ContainerCreating after the restart", |world| { slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": false, "terminating": false}) }, settle, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b not counted (not ready)"),
+            ("absent conditions mean ready", |world| slice(world)["endpoints"][1]["conditions"] = json!({}), start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b on worker3"),
+            ("a dead node's endpoint stays ready: node not Ready", |world| world.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("Unknown"), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b not counted (node worker3 is not Ready: Unknown (KubeletReady))"),
+            ("a dead node's endpoint stays ready: Lease of 41 s", |world| world.of(SourceId::Leases)[2] = node_lease("worker3", 41), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b not counted (node worker3 last renewed its Lease 41s ago)"),
+            ("the boundary: Lease of 40 s", |world| world.of(SourceId::Leases)[2] = node_lease("worker3", 40), start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b on worker3"),
+            ("no Lease at all", |world| drop(world.of(SourceId::Leases).remove(2)), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b not counted (node worker3 has no Lease)"),
+            ("the node is gone", |world| drop(world.of(SourceId::Nodes).remove(2)), start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b not counted (node worker3 does not exist)"),
+            ("no nodeName", |world| slice(world)["endpoints"][1]["nodeName"] = Value::Null, start, UNKNOWN, Reason::ObservationMalformed, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2), plus 1 undetermined: \
+                 coredns-a on worker1, coredns-b not counted (its nodeName is missing or ambiguous)"),
         ]);
     }
 
@@ -196,17 +206,24 @@ mod tests {
     #[rustfmt::skip]
     fn endpoint_discovery() {
         check_all(vec![
-            ("scaled to zero: endpoints null", |world| slice(world)["endpoints"] = Value::Null, start, BLOCK, Reason::CoreDNSNotFound, "nothing answers DNS: Service kube-system/kube-dns: no endpoint"),
-            ("a Service without slices", |world| world.of(SourceId::EndpointSlices).clear(), start, BLOCK, Reason::CoreDNSNotFound, "nothing answers DNS: Service kube-system/kube-dns: no endpoint"),
-            ("no Service: pods", without_service, start, PASS, Reason::Passed, "2 ready DNS endpoints behind the pods labelled k8s-app=kube-dns in kube-system, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("no Service, one pod not Ready", |world| { without_service(world); world.named(SourceId::DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, start, BLOCK, FEW, "1 ready DNS endpoint behind the pods labelled k8s-app=kube-dns in kube-system, wanted 2: coredns-a on worker1, coredns-b not counted (not ready: False)"),
-            ("no Service: node-local-dns and the autoscaler are no DNS", |world| { without_service(world); for (pod, label) in world.of(SourceId::DnsPods).iter_mut().zip(["node-local-dns", "kube-dns-autoscaler"]) { pod["metadata"]["labels"]["k8s-app"] = json!(label); } }, start, BLOCK, Reason::CoreDNSNotFound, "nothing answers DNS: the pods labelled k8s-app=kube-dns in kube-system: no endpoint"),
-            ("dual stack: a pod in two slices is one", dual, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1"),
-            ("dual stack: a second address without targetRef is in doubt", |world| { dual(world); second_family(world).as_object_mut().map(|endpoint| endpoint.remove("targetRef")); }, start, UNKNOWN, Reason::ObservationMalformed, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2, and 1 cannot be placed: coredns-a on worker1, fd00::1 not counted (it has no targetRef, so it may be another address of one that counts)"),
-            ("dual stack: half an answer is none", |world| { dual(world); second_family(world)["conditions"]["ready"] = json!(false); }, start, BLOCK, FEW, "0 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a not counted (not ready)"),
-            ("many endpoints: the union of all slices", |world| { only_one(world); let mut second = dns_slice(&[dns_endpoint("coredns-b", "worker3")]); second["metadata"]["name"] = json!("kube-dns-second"); world.of(SourceId::EndpointSlices).push(second); }, start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("NodeLocal DNSCache: a second Service over the same pods", |world| { let mut service = dns_service(); service["metadata"]["name"] = json!("kube-dns-upstream"); world.of(SourceId::Services).push(service); only_one(world); let mut second = dns_slice(&[dns_endpoint("coredns-a", "worker1")]); second["metadata"]["name"] = json!("kube-dns-upstream-1"); second["metadata"]["labels"]["kubernetes.io/service-name"] = json!("kube-dns-upstream"); world.of(SourceId::EndpointSlices).push(second); }, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns and kube-system/kube-dns-upstream, wanted 2: coredns-a on worker1"),
-            ("another Service's slice does not count", |world| { only_one(world); let mut other = dns_slice(&[dns_endpoint("web-b", "worker3")]); other["metadata"]["labels"]["kubernetes.io/service-name"] = json!("web"); world.of(SourceId::EndpointSlices).push(other); }, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1"),
+            ("scaled to zero: endpoints null", |world| slice(world)["endpoints"] = Value::Null, start, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
+            ("a Service without slices", |world| world.of(SourceId::EndpointSlices).clear(), start, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
+            ("no Service: pods", without_service, start, PASS, Reason::Passed, "2 ready DNS endpoints behind the pods labelled k8s-app=kube-dns in kube-system (minimum 2): \
+                 coredns-a on worker1, coredns-b on worker3"),
+            ("no Service, one pod not Ready", |world| { without_service(world); world.named(SourceId::DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, start, BLOCK, FEW, "1 ready DNS endpoint behind the pods labelled k8s-app=kube-dns in kube-system (minimum 2): \
+                 coredns-a on worker1, coredns-b not counted (not ready: False)"),
+            ("no Service: node-local-dns and the autoscaler are not DNS servers", |world| { without_service(world); for (pod, label) in world.of(SourceId::DnsPods).iter_mut().zip(["node-local-dns", "kube-dns-autoscaler"]) { pod["metadata"]["labels"]["k8s-app"] = json!(label); } }, start, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints found behind the pods labelled k8s-app=kube-dns in kube-system"),
+            ("dual stack: a pod in two slices is one", dual, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
+            ("dual stack: a second address without targetRef is in doubt", |world| { dual(world); second_family(world).as_object_mut().map(|endpoint| endpoint.remove("targetRef")); }, start, UNKNOWN, Reason::ObservationMalformed, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2), plus 1 undetermined: \
+                 coredns-a on worker1, fd00::1 not counted (it has no targetRef and may duplicate another \
+                 endpoint)"),
+            ("dual stack: both families must be ready", |world| { dual(world); second_family(world)["conditions"]["ready"] = json!(false); }, start, BLOCK, FEW, "0 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a not counted \
+                 (not ready)"),
+            ("many endpoints: the union of all slices", |world| { only_one(world); let mut second = dns_slice(&[dns_endpoint("coredns-b", "worker3")]); second["metadata"]["name"] = json!("kube-dns-second"); world.of(SourceId::EndpointSlices).push(second); }, start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b on worker3"),
+            ("NodeLocal DNSCache: a second Service over the same pods", |world| { let mut service = dns_service(); service["metadata"]["name"] = json!("kube-dns-upstream"); world.of(SourceId::Services).push(service); only_one(world); let mut second = dns_slice(&[dns_endpoint("coredns-a", "worker1")]); second["metadata"]["name"] = json!("kube-dns-upstream-1"); second["metadata"]["labels"]["kubernetes.io/service-name"] = json!("kube-dns-upstream"); world.of(SourceId::EndpointSlices).push(second); }, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns and kube-system/kube-dns-upstream \
+                 (minimum 2): coredns-a on worker1"),
+            ("another Service's slice does not count", |world| { only_one(world); let mut other = dns_slice(&[dns_endpoint("web-b", "worker3")]); other["metadata"]["labels"]["kubernetes.io/service-name"] = json!("web"); world.of(SourceId::EndpointSlices).push(other); }, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
         ]);
     }
 
@@ -214,11 +231,14 @@ mod tests {
     #[rustfmt::skip]
     fn rollouts() {
         check_all(vec![
-            ("k8s-snap#2646: pods of the old template are left", |world| { world.named(SourceId::Deployments, "coredns")["status"]["updatedReplicas"] = json!(1); }, start, BLOCK, Reason::CoreDNSRollingOut, "Deployment kube-system/coredns is being rolled out: status.updatedReplicas is 1, wanted 2"),
-            ("the controller has not seen the new spec", |world| { world.named(SourceId::Deployments, "coredns")["status"]["observedGeneration"] = json!(2); }, start, BLOCK, Reason::CoreDNSRollingOut, "Deployment kube-system/coredns is being rolled out: status.observedGeneration is 2, wanted 3"),
-            ("a rollout does not hold the hand-over", |world| { world.named(SourceId::Deployments, "coredns")["status"]["updatedReplicas"] = json!(1); }, handover, PASS, Reason::Passed, "2 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("k8s-snap#2811: the third pod is Pending, two are ready", |world| { *world.named(SourceId::Deployments, "coredns") = dns_deployment(3); }, start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
-            ("CoreDNS as a DaemonSet has no Deployment", |world| world.of(SourceId::Deployments).clear(), start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
+            ("k8s-snap#2646: pods of the old template are left", |world| { world.named(SourceId::Deployments, "coredns")["status"]["updatedReplicas"] = json!(1); }, start, BLOCK, Reason::CoreDNSRollingOut, "Deployment kube-system/coredns is being rolled out: status.updatedReplicas is 1, expected 2"),
+            ("the controller has not seen the new spec", |world| { world.named(SourceId::Deployments, "coredns")["status"]["observedGeneration"] = json!(2); }, start, BLOCK, Reason::CoreDNSRollingOut, "Deployment kube-system/coredns is being rolled out: status.observedGeneration is 2, expected 3"),
+            ("a rollout does not block the hand-over", |world| { world.named(SourceId::Deployments, "coredns")["status"]["updatedReplicas"] = json!(1); }, handover, PASS, Reason::Passed, "2 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns (minimum 2): \
+                 coredns-a on worker1, coredns-b on worker3"),
+            ("k8s-snap#2811: the third pod is Pending, two are ready", |world| { *world.named(SourceId::Deployments, "coredns") = dns_deployment(3); }, start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b on worker3"),
+            ("CoreDNS as a DaemonSet has no Deployment", |world| world.of(SourceId::Deployments).clear(), start, PASS, Reason::Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+                 coredns-b on worker3"),
             ("a Deployment without pod labels", |world| { world.named(SourceId::Deployments, "coredns")["spec"]["template"]["metadata"]["labels"] = Value::Null; }, start, UNKNOWN, Reason::ObservationMalformed, "Deployment kube-system/coredns: spec.template.metadata.labels is missing"),
         ]);
     }
@@ -228,24 +248,31 @@ mod tests {
     fn handing_over() {
         let on_target: Mutation = |world| slice(world)["endpoints"][1]["nodeName"] = json!("worker2");
         check_all(vec![
-            ("two others are schedulable, one endpoint is still on the target", on_target, handover, BLOCK, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker2"),
-            ("k8s-snap#2811: one other is cordoned, so one endpoint will do", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns, wanted 1: coredns-a on worker1"),
-            ("nothing remains", |world| { slice(world)["endpoints"] = json!([dns_endpoint("coredns-a", "worker2")]); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, BLOCK, FEW, "0 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns, wanted 1: coredns-a on worker2"),
-            ("an ignored node takes none", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["metadata"]["labels"] = json!({}); }, |case| { handover(case); case.settings.limits.ignore_nodes = vec!["worker3".to_owned()]; }, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns, wanted 1: coredns-a on worker1"),
-            ("cordon-only moves no pod: one not on the target", on_target, cordon_only, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns, wanted 1: coredns-a on worker1, coredns-b on worker2"),
-            ("cordon-only, all on the target", |world| slice(world)["endpoints"] = json!([dns_endpoint("coredns-a", "worker2")]), cordon_only, BLOCK, FEW, "0 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns, wanted 1: coredns-a on worker2"),
-            ("min_replicas = 3 is a wish for the start only", same, |case| { handover(case); case.settings.coredns.min_replicas = 3; }, PASS, Reason::Passed, "2 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker3"),
+            ("two others are schedulable, one endpoint is still on the target", on_target, handover, BLOCK, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 2): coredns-a \
+                 on worker1, coredns-b on worker2"),
+            ("k8s-snap#2811: one other is cordoned, so one endpoint will do", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
+                 on worker1"),
+            ("nothing remains", |world| { slice(world)["endpoints"] = json!([dns_endpoint("coredns-a", "worker2")]); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, BLOCK, FEW, "0 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns (minimum 1): \
+                 coredns-a on worker2"),
+            ("an ignored node takes none", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["metadata"]["labels"] = json!({}); }, |case| { handover(case); case.settings.limits.ignore_nodes = vec!["worker3".to_owned()]; }, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
+                 on worker1"),
+            ("cordon-only moves no pod: one not on the target", on_target, cordon_only, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
+                 on worker1, coredns-b on worker2"),
+            ("cordon-only, all on the target", |world| slice(world)["endpoints"] = json!([dns_endpoint("coredns-a", "worker2")]), cordon_only, BLOCK, FEW, "0 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns (minimum 1): \
+                 coredns-a on worker2"),
+            ("min_replicas = 3 does not apply at hand-over", same, |case| { handover(case); case.settings.coredns.min_replicas = 3; }, PASS, Reason::Passed, "2 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns (minimum 2): \
+                 coredns-a on worker1, coredns-b on worker3"),
         ]);
     }
 
     #[test]
     #[rustfmt::skip]
     fn unreadable_sources() {
-        let failed = "services could not be read (forbidden): no";
-        let old = "what is known of endpoint-slices is 31 s old, allowed are 30 s";
+        let failed = "cannot read services (forbidden): no";
+        let old = "data for endpoint-slices is stale: 31s old (limit 30s)";
         check_all(vec![
-            ("absent", same, |case| case.facts.services = Observation::Absent { at: now() }, UNKNOWN, Reason::ObservationFailed, "the API says that services do not exist, although the kind is built in"),
-            ("not asked", same, |case| case.facts.services = Observation::NotAsked, UNKNOWN, Reason::NotAsked, "nothing asked for services"),
+            ("absent", same, |case| case.facts.services = Observation::Absent { at: now() }, UNKNOWN, Reason::ObservationFailed, "the API server reports that services do not exist, although the kind is built in"),
+            ("not queried", same, |case| case.facts.services = Observation::NotAsked, UNKNOWN, Reason::NotAsked, "no data for services: not queried"),
             ("failed", same, |case| { case.facts.services = Observation::Failed { kind: FailureKind::Forbidden, detail: "no".to_owned(), at: now() } }, UNKNOWN, Reason::ObservationFailed, failed),
             ("stale", same, |case| { if let Observation::Known { at, .. } = &mut case.facts.endpoint_slices { *at = now() - jiff::SignedDuration::from_secs(31) } }, UNKNOWN, Reason::ObservationStale, old),
             ("malformed slice: no verdict on what it may hold", |world| slice(world)["endpoints"][1]["conditions"]["ready"] = json!("yes"), start, UNKNOWN, Reason::ObservationMalformed, "EndpointSlice kube-system/kube-dns-x4k2p: endpoints[1].conditions.ready is text, wanted true or false"),
@@ -286,14 +313,14 @@ mod tests {
 
     #[test]
     fn mutations_do_not_turn_a_block_into_a_pass() {
-        // By definition of the API: an endpoint's absent `ready` means true (EndpointConditions).
+        // The API defines an absent `ready` as true (EndpointConditions).
         let unready = [
             "endpoint-slices kube-dns-x4k2p: endpoints.1.conditions.ready deleted",
             "endpoint-slices kube-dns-x4k2p: endpoints.1.conditions.ready nulled",
             "endpoint-slices kube-dns-x4k2p: endpoints.1.conditions deleted",
             "endpoint-slices kube-dns-x4k2p: endpoints.1.conditions nulled",
         ];
-        // By definition of the API: an absent `spec.replicas` means 1 (apps/v1).
+        // The API defaults an absent `spec.replicas` to 1 (apps/v1).
         let one_replica = ["deployments coredns: spec.replicas deleted", "deployments coredns: spec.replicas nulled"];
         let rows: [(&str, Mutation, Configure, &[&str]); 7] = [
             ("one pod with two addresses", dual, start, &[]),

@@ -1,7 +1,9 @@
-//! Gate `coredns-spread`: DNS endpoints on two different Ready nodes, one of which stays.
+//! Gate `coredns-spread`: DNS endpoints run on two different Ready nodes, and at least one of those nodes stays up.
 //!
-//! *Source of truth*: as `coredns-replicas`, and the records in flight: a node in maintenance is no node that stays.
-//! *When unknown*: a list was not read, or an endpoint that would decide has no `nodeName`.
+//! Source of truth: the same as for `coredns-replicas`, plus the active Maintenances. A node under maintenance does not
+//! count as staying up.
+//!
+//! When unknown: a list could not be read, or an endpoint that decides the result has no `nodeName`.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +12,6 @@ use super::support::flight;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsSpread,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
@@ -24,7 +25,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: &[Reason::CoreDNSNotFound, Reason::CoreDNSReplicasColocated, Reason::CoreDNSOnlyOnTarget],
     default_policy: Policy::Require,
-    doc: "DNS endpoints on two different Ready nodes, one of which stays",
+    doc: "DNS endpoints on two different Ready nodes, at least one of which stays up",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -32,7 +33,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::CorednsSpread, input);
     let dns = dns::read(&mut draft, input);
-    // After the return nothing is about to leave.
+    // At settle, no node is about to go down.
     let leaving = input.moment != Moment::Settle;
     let nodes = dns.as_ref().map(|dns| dns.nodes.items.clone()).unwrap_or_default();
     let away = if leaving { flight::nodes_in_flight(&mut draft, input, &nodes) } else { None };
@@ -50,7 +51,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     dns::no_worse_than_baseline(input, draft.finish(pass))
 }
 
-/// The nodes that may get another answer than the rest at the start: those that answer DNS.
+/// The nodes whose finding at start can differ from the others: those that serve DNS.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let dns = dns::read(&mut Draft::new(GateId::CorednsSpread, input), input);
     let places: BTreeSet<&str> = dns.iter().flat_map(Dns::serving_nodes).collect();
@@ -64,15 +65,15 @@ fn ready_nodes(count: usize) -> String {
 fn check_distinct_nodes(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, nodes: usize) {
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX);
     if nodes < wanted {
-        let message = format!("ready DNS endpoints on {}, wanted {wanted}", ready_nodes(nodes));
+        let message = format!("ready DNS endpoints on {} (minimum {wanted})", ready_nodes(nodes));
         let lack =
             Shortage { reason: Reason::CoreDNSReplicasColocated, field: "Ready nodes with an endpoint", message };
         dns.report_shortage(draft, nodes, wanted, lack);
     }
 }
 
-/// At least one endpoint must be on a node that stays. Where `min_nodes` is at most one the operator has accepted
-/// that DNS moves with the node: before a drain that is told, and not held.
+/// Requires an endpoint on a node that stays up. With `min_nodes` at most 1, the user has accepted that DNS moves
+/// during a drain, so the gate only warns at start.
 fn check_remaining_endpoint(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
     let leaving = |node: &str| node == input.target || away.contains(node);
     let staying = dns.serving_nodes().filter(|node| !leaving(node)).count();
@@ -80,7 +81,7 @@ fn check_remaining_endpoint(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
     if staying >= wanted {
         return;
     }
-    let message = format!("no ready DNS endpoint on a node that stays while {} is away", input.target);
+    let message = format!("no ready DNS endpoint remains while {} is down", input.target);
     let field = "ready endpoints on nodes that stay";
     let moves = input.moment == Moment::Start
         && input.strategy == Strategy::Drain
@@ -88,7 +89,7 @@ fn check_remaining_endpoint(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
         && dns.serving_nodes().any(|node| node == input.target);
     if moves {
         let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
-        let message = format!("{message}: DNS fails until its pod has moved: {}", dns.describe());
+        let message = format!("{message}, so DNS fails until its pod has moved: {}", dns.describe());
         draft.warn(Reason::CoreDNSOnlyOnTarget, message, evidence);
     } else {
         dns.report_shortage(draft, staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
@@ -126,7 +127,7 @@ mod tests {
         }
     }
 
-    /// Another run is at work on worker3: cordoned and owned, with its record.
+    /// Puts worker3 under maintenance by another run: cordoned, annotated and with a Maintenance.
     fn in_flight(world: &mut World) {
         let node = world.named(SourceId::Nodes, "worker3");
         node["spec"]["unschedulable"] = json!(true);
@@ -156,26 +157,31 @@ mod tests {
     const ROWS: &[Row] = &[
         ("healthy, exactly two nodes", same, start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
         ("one of the two is the target", |world| on(world, ["worker1", "worker2"]), start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker2"),
-        ("kops#16982: both on one node", |world| on(world, ["worker1", "worker1"]), start, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node, wanted 2: coredns-a on worker1, coredns-b on worker1"),
-        ("homelab#431: both on the target", |world| on(world, ["worker2", "worker2"]), start, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node, wanted 2: coredns-a on worker2, coredns-b on worker2; and 1 more"),
-        ("the second node is not Ready", |world| world.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("False"), start, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node, wanted 2: coredns-a on worker1, coredns-b not counted (node worker3 is not Ready: False (KubeletReady))"),
-        ("no nodeName: it cannot be placed", |world| endpoints(world)[1]["nodeName"] = Value::Null, start, UNKNOWN, Reason::ObservationMalformed, "ready DNS endpoints on 1 Ready node, wanted 2, and 1 cannot be placed: coredns-a on worker1, coredns-b not counted (it has no nodeName, or two)"),
-        ("the other node is in maintenance", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, start, BLOCK, ONLY, "no ready DNS endpoint on a node that stays while worker2 is away: coredns-a on worker2, coredns-b on worker3"),
-        ("a record that is done takes nothing away", |world| { on(world, ["worker2", "worker3"]); world.of(SourceId::Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {"nodeName": "worker3"}, "status": {"phase": "Succeeded"}})); }, start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
-        ("k3s#1606: one endpoint on the target, one node accepted", one_on_target, |case| case.settings.coredns.min_nodes = 1, Status::Warn, ONLY, "no ready DNS endpoint on a node that stays while worker2 is away: DNS fails until its pod has moved: coredns-a on worker2"),
-        ("k3s#1606: the same without a drain, nothing moves", one_on_target, |case| { case.settings.coredns.min_nodes = 1; case.strategy = Strategy::CordonOnly; }, BLOCK, ONLY, "no ready DNS endpoint on a node that stays while worker2 is away: coredns-a on worker2"),
+        ("kops#16982: both on one node", |world| on(world, ["worker1", "worker1"]), start, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b on worker1"),
+        ("homelab#431: both on the target", |world| on(world, ["worker2", "worker2"]), start, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker2, coredns-b on worker2; and 1 \
+             more"),
+        ("the second node is not Ready", |world| world.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("False"), start, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not counted (node \
+             worker3 is not Ready: False (KubeletReady))"),
+        ("no nodeName: it cannot be placed", |world| endpoints(world)[1]["nodeName"] = Value::Null, start, UNKNOWN, Reason::ObservationMalformed, "ready DNS endpoints on 1 Ready node (minimum 2), plus 1 undetermined: coredns-a on worker1, \
+             coredns-b not counted (its nodeName is missing or ambiguous)"),
+        ("the other node is in maintenance", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, start, BLOCK, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker3"),
+        ("a finished Maintenance is ignored", |world| { on(world, ["worker2", "worker3"]); world.of(SourceId::Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {"nodeName": "worker3"}, "status": {"phase": "Succeeded"}})); }, start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
+        ("k3s#1606: one endpoint on the target, one node accepted", one_on_target, |case| case.settings.coredns.min_nodes = 1, Status::Warn, ONLY, "no ready DNS endpoint remains while worker2 is down, so DNS fails until its pod has moved: \
+             coredns-a on worker2"),
+        ("k3s#1606: the same without a drain, nothing moves", one_on_target, |case| { case.settings.coredns.min_nodes = 1; case.strategy = Strategy::CordonOnly; }, BLOCK, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2"),
         ("k8s-snap#2811: one node will do at hand-over", |world| on(world, ["worker1", "worker1"]), handover, PASS, Reason::Passed, "ready DNS endpoints on 1 Ready node: coredns-a on worker1, coredns-b on worker1"),
-        ("all still on the target at hand-over", |world| on(world, ["worker2", "worker2"]), handover, BLOCK, ONLY, "no ready DNS endpoint on a node that stays while worker2 is away: coredns-a on worker2, coredns-b on worker2"),
-        ("all still on the target at hand-over, one node accepted", |world| on(world, ["worker2", "worker2"]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, BLOCK, ONLY, "no ready DNS endpoint on a node that stays while worker2 is away: coredns-a on worker2, coredns-b on worker2"),
-        ("k3s#9274: one node after the return", |world| { endpoints(world)[1]["conditions"]["ready"] = json!(false); world.named(SourceId::DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, settle, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node, wanted 2: coredns-a on worker1, coredns-b not counted (not ready)"),
+        ("all still on the target at hand-over", |world| on(world, ["worker2", "worker2"]), handover, BLOCK, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker2"),
+        ("all still on the target at hand-over, one node accepted", |world| on(world, ["worker2", "worker2"]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, BLOCK, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker2"),
+        ("k3s#9274: one node after the return", |world| { endpoints(world)[1]["conditions"]["ready"] = json!(false); world.named(SourceId::DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, settle, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not counted (not \
+             ready)"),
         ("settled with one of them on the target", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, settle, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
-        ("nothing answers", |world| { *endpoints(world) = Value::Null; world.of(SourceId::DnsPods).clear(); }, start, BLOCK, Reason::CoreDNSNotFound, "nothing answers DNS: Service kube-system/kube-dns: no endpoint"),
+        ("no endpoints", |world| { *endpoints(world) = Value::Null; world.of(SourceId::DnsPods).clear(); }, start, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
         ("maint's kinds are absent", |world| drop(world.0.remove(&SourceId::Maintenances)), start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
-        ("a dump without records", same, |case| case.facts.maintenances = Observation::NotAsked, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
-        ("a run that did not ask for records", same, |case| { handover(case); case.facts.maintenances = Observation::NotAsked; }, UNKNOWN, Reason::NotAsked, "nothing asked for maintenances"),
-        ("records failed", same, |case| case.facts.maintenances = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "maintenances could not be read (timeout): 5 s"),
-        ("records stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.maintenances { *at = now() - jiff::SignedDuration::from_secs(31) }, UNKNOWN, Reason::ObservationStale, "what is known of maintenances is 31 s old, allowed are 30 s"),
-        ("a malformed record", |world| world.of(SourceId::Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {}})), start, UNKNOWN, Reason::ObservationMalformed, "Maintenance a: spec.nodeName is missing"),
+        ("a dump without Maintenances", same, |case| case.facts.maintenances = Observation::NotAsked, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
+        ("a run that did not query Maintenances", same, |case| { handover(case); case.facts.maintenances = Observation::NotAsked; }, UNKNOWN, Reason::NotAsked, "no data for maintenances: not queried"),
+        ("Maintenances failed", same, |case| case.facts.maintenances = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "cannot read maintenances (timeout): 5 s"),
+        ("Maintenances stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.maintenances { *at = now() - jiff::SignedDuration::from_secs(31) }, UNKNOWN, Reason::ObservationStale, "data for maintenances is stale: 31s old (limit 30s)"),
+        ("a malformed Maintenance", |world| world.of(SourceId::Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {}})), start, UNKNOWN, Reason::ObservationMalformed, "Maintenance a: spec.nodeName is missing"),
     ];
 
     #[test]
@@ -186,7 +192,7 @@ mod tests {
     #[test]
     fn mutations_do_not_turn_a_block_into_a_pass() {
         for (name, mutate, configure, status, ..) in ROWS {
-            // An endpoint's absent `ready` means true (EndpointConditions): that path is allowed.
+            // This mutation is allowed, because an absent `ready` means true (EndpointConditions).
             let allowed = |left: &String| left.contains("endpoints.1.conditions");
             if *status != BLOCK {
                 continue;

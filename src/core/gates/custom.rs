@@ -1,13 +1,12 @@
-//! Custom gates: what `[[custom]]` of the configuration asks. The answer is an observed fact; this only weighs it.
+//! Custom gates, defined by `[[custom]]` in the configuration. The result of each query is an observed fact, and this
+//! module turns it into a finding.
 //!
-//! # Checks
-//! False blocks. At verify and settle, what was the same before the run only warns.
+//! Checks: a false result blocks. At verify and settle, a result that is unchanged since the start only warns.
 //!
-//! # When unknown
-//! A field is absent, nothing was selected, the expression failed or met a limit, or there was no answer in time.
+//! When unknown: a field is absent, the selector matched nothing, the expression failed or exceeded a limit, or the
+//! query timed out.
 //!
-//! # Runbook
-//! `runbooks/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's own text
+//! Runbooks: `runbooks/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's own `runbook` text
 
 use super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status};
@@ -16,11 +15,11 @@ use crate::facts::Observation;
 use crate::facts::custom::MAX_NODES;
 use crate::matrix::classify::one_line;
 
-/// The reasons that they give besides the common ones.
+/// The reasons that custom gates can report in addition to the common ones.
 pub const REASONS: &[Reason] =
     &[Reason::CustomGateFalse, Reason::CustomGateFieldAbsent, Reason::CustomGateSelectorEmpty];
 
-/// Asks one that is not switched off, for what its policy makes of the answer.
+/// Evaluates an enabled custom gate and applies its policy.
 pub(crate) fn evaluate_gate(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let mut finding = check(gate, input);
     if !finding.blocks() {
@@ -43,17 +42,17 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(id, input);
     let condition = gate.check_for(input.target).map(|question| one_line(&question.to_string())).unwrap_or_default();
     let node = if gate.is_per_node() { input.target } else { "" };
-    let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "an answer");
+    let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "a response");
     match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {
         (Some(Observation::NotAsked), _) if input.run.is_none() => {
-            return draft.not_applicable(Reason::NotAsked, format!("a dump cannot say whether {condition}"));
+            return draft.not_applicable(Reason::NotAsked, format!("cannot check from a dump whether {condition}"));
         }
         (Some(Observation::Failed { kind, detail, .. }), _) => {
-            let message = format!("no answer ({kind}): {}", one_line(detail));
+            let message = format!("query failed ({kind}): {}", one_line(detail));
             add_problem(&mut draft, gate, input, Reason::ObservationFailed, message, unread(kind.as_str()));
         }
         (Some(Observation::Absent { .. }), _) => {
-            let message = format!("the cluster does not have the kind: {condition}");
+            let message = format!("the kind does not exist in this cluster: {condition}");
             add_problem(&mut draft, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
         }
         (Some(known @ Observation::Known { .. }), Some(source)) => {
@@ -61,22 +60,25 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
             for (reason, evidence) in faults {
                 let Evidence { object, field, value, .. } = evidence;
                 let message = match reason {
-                    Reason::CustomGateFalse => format!("does not hold: {condition}"),
-                    Reason::CustomGateSelectorEmpty => format!("nothing to judge: {condition}"),
+                    Reason::CustomGateFalse => format!("condition not met: {condition}"),
+                    Reason::CustomGateSelectorEmpty => format!("the selector matched nothing: {condition}"),
                     _ => format!("{object}: {field} is {value}"),
                 };
                 add_problem(&mut draft, gate, input, *reason, message, evidence.clone());
             }
         }
         _ if node.is_empty() || input.run.is_some() => {
-            draft.unknown(Reason::NotAsked, "nothing asked it", unread("not asked"));
+            draft.unknown(Reason::NotAsked, "the gate was not evaluated", unread("not queried"));
         }
         _ => {
-            let message = format!("nothing asked it about this node; of more than {MAX_NODES} nodes, name one");
-            draft.unknown(Reason::NotAsked, message, unread("not asked"));
+            let message = format!(
+                "the gate was not evaluated for this node; specify a node in clusters with more than \
+                 {MAX_NODES} nodes"
+            );
+            draft.unknown(Reason::NotAsked, message, unread("not queried"));
         }
     }
-    draft.finish(format!("holds: {condition}"))
+    draft.finish(format!("condition met: {condition}"))
 }
 
 fn add_problem(
@@ -87,12 +89,12 @@ fn add_problem(
     message: String,
     evidence: Evidence,
 ) {
-    // Whether another value is better or worse only the gate's author knows, so it has to be the very same.
+    // maint cannot know whether a different value is better or worse, so the value must be identical.
     let baseline = input.run.iter().flat_map(|run| &run.baseline).filter(|finding| finding.gate == gate.gate());
     let same =
         |old: &Evidence| (&old.object, &old.field, &old.value) == (&evidence.object, &evidence.field, &evidence.value);
     if matches!(input.moment, Moment::Verify | Moment::Settle) && baseline.flat_map(|one| &one.evidence).any(same) {
-        draft.warn(reason, format!("{message}; it was so before the run"), evidence);
+        draft.warn(reason, format!("{message}; already failing before the run"), evidence);
     } else if reason == Reason::CustomGateFalse {
         draft.block(reason, message, evidence);
     } else {
@@ -195,12 +197,15 @@ mod tests {
         let mut both =
             case("moments = ['start', 'verify']\nrunbook = \"Wait.\\nThen ask.\"", says(Reason::CustomGateFalse, "a"));
         assert_eq!(
-            found(&both).expect("asked").message,
-            "does not hold: http://worker2/taints answers 200; runbook: Wait"
+            found(&both).expect("a finding").message,
+            "condition not met: http://worker2/taints answers 200; runbook: Wait"
         );
         both.moment = Moment::Verify;
         assert!(
-            found(&both).expect("asked").message.contains("reads `taint` at verify, when maint has cordoned the node")
+            found(&both)
+                .expect("a finding")
+                .message
+                .contains("reads `taint` at verify, when maint has cordoned the node")
         );
         assert_eq!((both.settings.warnings().len(), case("", Observation::NotAsked).settings.warnings().len()), (1, 0));
     }

@@ -1,33 +1,29 @@
-//! Gate `databases`: PostgreSQL clusters are whole, and a primary on the node can move.
+//! Gate `databases`: PostgreSQL clusters are healthy, and a primary on the node can switch over.
 //!
-//! # Checks
-//! | moment | what it asks of each cluster of CloudNativePG |
-//! |---|---|
-//! | start | with an instance on the target: all instances ready, condition Ready, no switchover, nothing fenced, a primary on the target has a Ready instance on another Ready, schedulable node. Without one there: an incomplete cluster only warns |
-//! | handover | no primary on the target, all instances but one ready, no switchover; not of single instances without a budget. With strategy cordon-only only whether a switchover is at work |
-//! | settle | all instances ready, no switchover; what was no better at the start only warns |
+//! Checks, for each CloudNativePG cluster:
+//! - start: all instances are ready, the cluster is Ready, and there is no switchover or fencing. A primary on the
+//!   target needs a Ready instance on another Ready, schedulable node. A cluster without an instance on the target only
+//!   warns.
+//! - handover: there is no switchover, no primary is on the target, and at most one instance is not ready. With
+//!   strategy cordon-only, or for a single instance without a budget, only the switchover is checked.
+//! - settle: all instances are ready and there is no switchover. A problem that is no worse than at the start only
+//!   warns.
 //!
-//! Hibernated clusters without pods are asked nothing. Of the databases that `[[databases]]` names by label, Ready pods
-//! are counted: all at start and settle, one on another node at the handover of a drain.
+//! Hibernated clusters without pods are skipped. For each database in `[[databases]]`, all pods must be Ready at start
+//! and settle, and one must be Ready on another node at handover after a drain.
 //!
-//! # Why
-//! The primary's budget always stands at 0: only the operator's switchover, which the cordon sets off, frees it, and
-//! it needs a Ready instance elsewhere (cloudnative-pg#2570, #7416, #8882, #10103; two nodes lost their window to a
-//! drain that hung for two hours because another node was cordoned already).
+//! Why: the primary's budget always allows 0 disruptions. The cordon triggers a switchover, which frees the pod but
+//! needs a Ready instance on another node. Without one, the drain hangs (cloudnative-pg#2570, #7416, #8882, #10103).
 //!
-//! # Source of truth
-//! `postgresql.cnpg.io/v1` Clusters, and the pods that they label `cnpg.io/cluster`; core Nodes. Not readable through
-//! the API and left out: whether a replica's WAL receiver is active. Volumes that are bound to the node are told by
-//! gate `workloads`, backups by gate `backups`.
+//! Source of truth: `postgresql.cnpg.io/v1` Clusters, their pods (label `cnpg.io/cluster`) and core Nodes. The API does
+//! not show whether a replica's WAL receiver is active. Gate `workloads` covers node-bound volumes, and gate `backups`
+//! covers backups.
 //!
-//! # Blocks which scopes
-//! All: the cordon alone moves primaries.
+//! Scopes: all, because a cordon alone moves primaries.
 //!
-//! # When unknown
-//! A list that could not be read, an object that was not understood, fewer pods than ready instances.
+//! When unknown: a list could not be read, an object is malformed, or there are fewer pods than ready instances.
 //!
-//! # Runbook
-//! `runbooks/Database*.md`
+//! Runbook: `runbooks/Database*.md`
 
 mod cluster;
 mod labeled;
@@ -42,7 +38,6 @@ use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use cluster::ClusterCheck;
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Databases,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
@@ -55,7 +50,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::DatabaseGoesDown,
     ],
     default_policy: Policy::Require,
-    doc: "PostgreSQL clusters (CloudNativePG) and databases by label whole; a primary on the node can move",
+    doc: "CloudNativePG clusters and label-selected databases are healthy; a primary on the node can switch over",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -68,7 +63,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
             SourceId::Nodes | SourceId::CnpgClusters => continue,
             SourceId::CnpgPods => &input.facts.cnpg_pods,
             SourceId::DatabasePods => &input.facts.database_pods,
-            // It might tie a database to any node.
+            // An unrecognized source could tie a database to any node.
             _ => return nodes_that(input, |_| true),
         };
         apart.extend(pods.good().filter_map(|pod| pod.node_name.as_deref()));
@@ -80,12 +75,12 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Databases, input);
     labeled::check(&mut draft, input);
     let others = input.settings.databases.len();
-    let labelled = format!("none of {others} databases by label is in the way");
+    let labelled = format!("{} passed", crate::text::count(others, "label-selected database"));
     let clusters = match draft.read(SourceId::CnpgClusters, &input.facts.cnpg_clusters) {
         Read::Known(clusters) => clusters,
         Read::Unreadable => return draft.finish(""),
         Read::NotQueried | Read::Absent if others > 0 => return draft.finish(labelled),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no PostgreSQL clusters"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no PostgreSQL clusters"),
         Read::Absent => {
             let message = "CloudNativePG is not installed (no clusters.postgresql.cnpg.io)";
             return draft.not_applicable(Reason::NotInstalled, message);
@@ -107,11 +102,11 @@ fn check(input: &GateInput<'_>) -> Finding {
             }
         }
     }
-    let all = clusters.len();
+    let all = crate::text::count(clusters.len(), "PostgreSQL cluster");
     let summary = match input.moment {
-        Moment::Start => format!("{all} PostgreSQL clusters can do without {}", input.target),
-        Moment::Handover => format!("no primary of {all} PostgreSQL clusters is on {}", input.target),
-        _ => format!("all {all} PostgreSQL clusters are whole"),
+        Moment::Start => format!("{all} can tolerate losing {}", input.target),
+        Moment::Handover => format!("no primary is on {} ({all} checked)", input.target),
+        _ => format!("{all} {} healthy", crate::text::plural(clusters.len(), "is", "are")),
     };
     draft.finish(if others > 0 { format!("{summary}; {labelled}") } else { summary })
 }

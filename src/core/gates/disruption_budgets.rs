@@ -1,26 +1,20 @@
-//! Gate `disruption-budgets`: every eviction that the drain needs can succeed some time.
+//! Gate `disruption-budgets`: every eviction that the drain needs can eventually succeed.
 //!
-//! # Checks
-//! With strategy drain, the budgets that cover the target's pods: two on one pod, or one that allows no eviction until
-//! somebody changes something, block. One that allows none just now warns, since the drain waits for it until its
-//! deadline; so does one that Rook or Strimzi lifts by itself. Those that Longhorn, CloudNativePG and KubeVirt keep at zero
-//! every night are left to the gates that foretell whether they will be lifted.
+//! Checks: the budgets that cover the target's pods. Two budgets on one pod block, as does a budget that never allows
+//! an eviction. A budget that is only exhausted right now warns, because the drain waits for it until its deadline. So
+//! does one that Rook or Strimzi relaxes by itself. Budgets that Longhorn, CloudNativePG and KubeVirt keep at zero by
+//! design are left to their own gates.
 //!
-//! # Why
-//! A node that can never be drained is cordoned, half emptied and put back every night: kubernetes#66811, #93476,
-//! #75957; CloudNativePG#2570 kept nodes draining for days.
+//! Why: a node that can never be drained would be cordoned, partly drained and rolled back every night
+//! (kubernetes#66811, #93476, #75957; CloudNativePG#2570).
 //!
-//! # Source of truth
-//! `policy/v1` PodDisruptionBudgets and the target's pods, see [`crate::drain`].
+//! Source of truth: `policy/v1` PodDisruptionBudgets and the target's pods. See [`crate::drain`].
 //!
-//! # Blocks which scopes
-//! Those whose strategy is drain, at the start.
+//! Scopes: those with strategy drain, at start only.
 //!
-//! # When unknown
-//! Pods or budgets could not be read.
+//! When unknown: pods or budgets could not be read.
 //!
-//! # Runbook
-//! `runbooks/DisruptionBudget*.md`
+//! Runbook: `runbooks/DisruptionBudget*.md`
 
 #[cfg(test)]
 mod tests;
@@ -31,14 +25,13 @@ use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::DisruptionBudgets,
     moments: &[Moment::Start],
     reads: drain::READS,
     reasons: &[Reason::DisruptionBudgetsOverlap, Reason::DisruptionBudgetPermanent, Reason::DisruptionBudgetExhausted],
     default_policy: Policy::Require,
-    doc: "no budget keeps a pod on the node for ever",
+    doc: "no PodDisruptionBudget permanently blocks an eviction from the node",
     check,
     options: Options::DEFAULT,
 };
@@ -46,7 +39,8 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::DisruptionBudgets, input);
     if input.strategy == Strategy::CordonOnly {
-        return draft.not_applicable(Reason::Passed, "cordon-only evicts no pod, so no budget is asked");
+        return draft
+            .not_applicable(Reason::Passed, "cordon-only evicts no pods, so PodDisruptionBudgets do not apply");
     }
     let budgets = read_built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
     for budget in budgets.iter().flat_map(|all| &all.items).filter(|one| one.metadata.namespace.is_empty()) {
@@ -68,15 +62,15 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(plan.verdict_line())
 }
 
-/// Budgets that stand at zero when all is well: a label that they select by, its value (none: any), and whose matter
-/// they are.
+/// Budgets that allow no disruptions in a healthy cluster: a selector label, its value (`None` matches any) and the
+/// responsible gate.
 const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
     ("longhorn.io/component", Some("instance-manager"), GateId::LonghornSystem),
     ("cnpg.io/instanceRole", Some("primary"), GateId::Databases),
     ("kubevirt.io/created-by", None, GateId::VirtualMachines),
 ];
 
-/// Whether it is one of those, has the healthy pods that it wants, and its gate is asked.
+/// Whether the budget is at zero by design, has its desired healthy pods, and its responsible gate is enabled.
 fn is_checked_by_another_gate(input: &GateInput<'_>, assessment: &BudgetSummary) -> bool {
     let mut all = input.facts.pod_disruption_budgets.good();
     let budget = all.find(|one| one.metadata.namespace == assessment.namespace && one.metadata.name == assessment.name);

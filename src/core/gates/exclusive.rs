@@ -1,14 +1,15 @@
-//! Gate `exclusive`: fewer other nodes unavailable than the limit; no foreign kured lock of an existing node.
+//! Gate `exclusive`: fewer other nodes are unavailable than the limit, and no other node holds kured's lock.
 //!
-//! Unavailable is a node that is NotReady, cordoned by anyone, or in flight: each counts once, without the target and
-//! without `ignore_nodes`. A control-plane target is refused as soon as one other control-plane node is unavailable,
-//! whatever the limit says: a second server away can be etcd's quorum (k3s#10942, k3s#2281).
+//! Checks: a node is unavailable if it is NotReady, cordoned, being deleted or under maintenance. The target and
+//! `ignore_nodes` are not counted. A control-plane target is blocked by any other unavailable control-plane node,
+//! regardless of the limit, because losing a second server can cost etcd its quorum (k3s#10942, k3s#2281).
 //!
-//! kured's lock: an entry that names an existing node blocks, expired or not. kured itself takes an expired lock for
-//! free, and just so clusters died one by one while a node was stuck (kube-hetzner#1182, m-lab/k8s-support#476). An
-//! entry that names no node is a ghost of a deleted one (kured#478): it is named and blocks nobody.
-//! An entry of ours is neither: of this run it is the run's own hold, of another it blocks. The annotation
-//! `weave.works/kured-reboot-in-progress` alone is a wish and is not read here: kured writes it before it is let go.
+//! A lock entry that names an existing node blocks, even if it has expired. An entry that names a deleted node only
+//! warns (kured#478). maint's own entry blocks only if it belongs to another run. The annotation
+//! `weave.works/kured-reboot-in-progress` is ignored, because kured sets it before it is allowed to reboot.
+//!
+//! Why: kured treats an expired lock as free, so it can take down one node after another while the first is stuck
+//! (kube-hetzner#1182, m-lab/k8s-support#476).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,6 @@ use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
 use crate::mutant;
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Exclusive,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover],
@@ -37,7 +37,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KuredLockUnreadable,
     ],
     default_policy: Policy::Require,
-    doc: "fewer other nodes unavailable than the limit; no foreign kured lock of an existing node",
+    doc: "fewer other nodes are unavailable than the limit; no other node holds kured's lock",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -48,7 +48,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut special = nodes_that(input, |node| node.is_cordoned() || deletion_taint(node).is_some());
     special.extend(nodes_that(input, |node| nodes::not_ready(node).is_some()));
     special.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
-    // Holders of kured's lock, wherever it is and whatever its format.
+    // Include every possible holder of kured's lock, regardless of its location and format.
     let texts = facts.daemon_sets.good().flat_map(|one| one.metadata.annotations.values());
     special.extend(texts.flat_map(|text| text.split(is_name_boundary)));
     special
@@ -61,7 +61,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let daemon_sets = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets);
     let mut count = 0;
     if let Some(all) = &all {
-        // Where records could not be read the draft is unknown already; what is seen without them can still block.
+        // If Maintenances are unreadable, the draft already has an unknown. The remaining facts can still block.
         let runs = in_flight(&maintenances.unwrap_or_default());
         let unavailable = unavailable(input, all, &runs);
         count = unavailable.len();
@@ -70,8 +70,8 @@ fn check(input: &GateInput<'_>) -> Finding {
         let (locks, hidden) = lock_annotations(&daemon_sets.unwrap_or_default());
         for (daemon_set, problem) in hidden {
             let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
-            let message = format!("where kured keeps its lock is not known: {problem} ({object})");
-            let evidence = Evidence::new(object, "--lock-annotation", "not known", "the key of an annotation");
+            let message = format!("cannot locate kured's lock: {problem} ({object})");
+            let evidence = Evidence::new(object, "--lock-annotation", "not known", "an annotation key");
             draft.unknown(Reason::KuredLockUnreadable, message, evidence);
         }
         for (daemon_set, key) in locks {
@@ -79,10 +79,10 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     }
     let limit = input.settings.limits.max_unavailable;
-    draft.finish(format!("{}, fewer than {limit}; nobody else holds kured's lock", unavailable_count(count)))
+    draft.finish(format!("{} (limit {limit}); kured's lock has no other holder", unavailable_count(count)))
 }
 
-/// Whatever the limit, no run starts while the cluster has not recovered from another one.
+/// Blocks a new run until the cluster has recovered from other runs, regardless of the limit.
 fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &BTreeMap<&str, &Maintenance>) {
     if input.moment != Moment::Start || draft.is_blocking() {
         return;
@@ -96,7 +96,7 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
         draft.block(
             Reason::TooManyUnavailable,
             message,
-            Evidence::new(record, "status.phase", run.phase.as_str(), "ended"),
+            Evidence::new(record, "status.phase", run.phase.as_str(), "finished"),
         );
     }
 }
@@ -113,7 +113,7 @@ struct Unavailable {
     evidence: Evidence,
 }
 
-/// The unavailable others, each once, by name.
+/// The other unavailable nodes, by name.
 fn unavailable<'a>(
     input: &GateInput<'_>,
     all: &[&'a Node],
@@ -155,8 +155,8 @@ fn unavailable<'a>(
             continue;
         }
         let record = format!("Maintenance {}", run.metadata.name);
-        let evidence = Evidence::new(&record, "status.phase", run.phase.as_str(), "ended");
-        let why = format!("in flight ({record}, {})", run.phase);
+        let evidence = Evidence::new(&record, "status.phase", run.phase.as_str(), "finished");
+        let why = format!("under maintenance ({record}, {})", run.phase);
         mark_unavailable(&mut found, name, control_plane, why, None, evidence);
     }
     found
@@ -179,7 +179,7 @@ fn check_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unav
     let limit = input.settings.limits.max_unavailable;
     let count = u32::try_from(unavailable.len()).unwrap_or(u32::MAX);
     mutant!(StartsTwo => let limit = u32::MAX);
-    // A target that is not in the list is judged as strictly as a control-plane node.
+    // A target that is not in the list is treated as a control-plane node.
     let target = all.iter().find(|node| node.metadata.name == input.target);
     let strict = target.is_none_or(|node| node.is_control_plane());
     mutant!(StartsTwo => let strict = false);
@@ -190,10 +190,13 @@ fn check_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unav
         let listed = named(&mut described);
         let colon = if listed.is_empty() { "" } else { ": " };
         let counted = unavailable_count(unavailable.len());
-        format!("{counted}, allowed are fewer than {limit} (max_unavailable){colon}{listed}")
+        format!("{counted}, which reaches the limit of {limit} (max_unavailable){colon}{listed}")
     } else if strict && !servers.is_empty() {
         let listed = named(&mut described);
-        format!("{} is a control-plane node, and so must no other one be unavailable: {listed}", input.target)
+        format!(
+            "{} is a control-plane node, so all other control-plane nodes must be available: {listed}",
+            input.target
+        )
     } else {
         return;
     };
@@ -221,8 +224,8 @@ fn check_lock(
             let shown: String = text.chars().take(80).collect();
             draft.unknown(
                 Reason::KuredLockUnreadable,
-                format!("kured's lock on {object} {error}; with this value no node gets the lock"),
-                Evidence::new(&object, &field, shown, "a lock that kured wrote"),
+                format!("kured's lock on {object} {error}; no node can acquire the lock until this is fixed"),
+                Evidence::new(&object, &field, shown, "a valid kured lock"),
             );
             return;
         }
@@ -233,42 +236,42 @@ fn check_lock(
             continue;
         }
         if let Some(uid) = owner_of(entry) {
-            // A list has room for the hold of a run of ours beside this one; its node is counted above.
+            // A multi-owner lock has room for the entry of a concurrent run, whose node is already counted above.
             let concurrent = lock.format == Format::Multi && runs.values().any(|run| run.metadata.uid == uid);
             if !concurrent {
                 let records: Vec<&Maintenance> = input.facts.maintenances.good().collect();
                 let message = super::kured::describe_other_maintenance(&object, entry, uid, &records);
-                let evidence = Evidence::new(&object, &field, holder, "free, or this run's own");
+                let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             }
             continue;
         }
-        // A slot of a run of ours beside this one: it is not foreign, and its node is counted above. A single lock has
-        // no second slot for the target.
+        // kured holds this slot for a concurrent run, whose node is already counted above. A single-owner lock has no
+        // second slot for the target.
         if lock.format == Format::Multi && runs.contains_key(holder.as_str()) {
             continue;
         }
         let age = describe_age(input, entry);
         let evidence = Evidence::new(&object, &field, format!("{holder}{age}"), format!("free, or {}", input.target));
         if holder == MANUAL {
-            let message = format!("a person holds kured's lock on {object} by hand (nodeID `{MANUAL}`){age}");
+            let message = format!("kured's lock on {object} is held manually (nodeID `{MANUAL}`){age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
             draft.set_self_resolving(SelfResolving::No, None);
         } else if node_exists(input, holder) {
             let message = format!("node {holder} holds kured's lock on {object}{age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
         } else {
-            let message = format!("kured's lock on {object} names {holder}{age}, and there is no such node");
+            let message = format!("kured's lock on {object} is held by {holder}{age}, but that node does not exist");
             draft.add(Status::Warn, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
         }
     }
 }
 
-/// `, since ...`, and whether the entry has expired: that does not free it, and it explains what kured does.
+/// Formats when the entry was created and whether it has expired. Expiry does not free the entry, but it explains
+/// kured's behavior.
 fn describe_age(input: &GateInput<'_>, entry: &Entry) -> String {
-    let since = entry.created.map_or_else(|| ", no time given".to_owned(), |created| format!(", since {created}"));
-    let expired =
-        if entry.is_expired(input.now) { " (expired by its TTL, which proves nothing about the node)" } else { "" };
+    let since = entry.created.map_or_else(|| ", no timestamp".to_owned(), |created| format!(", since {created}"));
+    let expired = if entry.is_expired(input.now) { " (TTL expired, but the node may still be down)" } else { "" };
     format!("{since}{expired}")
 }
 

@@ -1,28 +1,25 @@
-//! Gate `gitops`: Flux's objects are applied, and who owns what maint touches.
+//! Gate `gitops`: all Flux objects are reconciled.
 //!
-//! # Checks
-//! Each Kustomization and HelmRelease of Flux is Ready for its present specification. One that failed or has given up
-//! blocks, one that is at work blocks, a suspended one only warns, since that may be on purpose. The answer says which of
-//! them apply the node's own object and kured's DaemonSet: what maint writes there (cordon, annotations, kured's lock)
-//! is next to what they write. By default it is asked at the start, and `[gitops] moments` may name others; what was no
-//! better at the start then only warns at verify and settle.
+//! Checks: each Kustomization and HelmRelease is Ready for its current spec. One that is failing, stalled or
+//! reconciling blocks. A suspended one only warns, because that may be intentional. The pass message names the Flux
+//! objects that manage the Node and kured's DaemonSet, because maint also writes to those (cordon, annotations, kured's
+//! lock).
 //!
-//! # Why
-//! What failed in the evening is found in the morning beside the reboot and blamed on it; what is at work moves pods
-//! that other gates have just judged.
+//! The gate runs at start unless `[gitops] moments` sets other moments. At verify and settle, a problem that already
+//! existed at the start only warns.
 //!
-//! # Source of truth
-//! `kustomize.toolkit.fluxcd.io/v1` Kustomizations and `helm.toolkit.fluxcd.io/v2` HelmReleases: `spec.suspend`,
-//! `status.observedGeneration`, conditions Ready and Stalled (kstatus); the labels that they put on what they apply.
+//! Why: an earlier failure would be blamed on the reboot, and a reconciliation in progress moves pods that other gates
+//! have just checked.
 //!
-//! # Blocks which scopes
-//! None by default (policy `warn`); with `require` all.
+//! Source of truth: `spec.suspend`, `status.observedGeneration` and the Ready and Stalled conditions (kstatus) of
+//! `kustomize.toolkit.fluxcd.io/v1` Kustomizations and `helm.toolkit.fluxcd.io/v2` HelmReleases, and Flux's ownership
+//! labels.
 //!
-//! # When unknown
-//! A list that could not be read, an object that was not understood.
+//! Scopes: none by default (policy `warn`), all with `require`.
 //!
-//! # Runbook
-//! `runbooks/GitOps*.md`
+//! When unknown: a list could not be read, or an object is malformed.
+//!
+//! Runbook: `runbooks/GitOps*.md`
 
 #[cfg(test)]
 mod tests;
@@ -35,19 +32,18 @@ use crate::facts::flux::{FluxObject, FluxState};
 use crate::facts::{Condition, Listed, Metadata};
 use crate::kured::installations;
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Gitops,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::FluxKustomizations, SourceId::FluxHelmReleases],
     reasons: &[Reason::GitOpsFailing, Reason::GitOpsReconciling, Reason::GitOpsSuspended],
     default_policy: Policy::Warn,
-    doc: "Flux: failing, working and suspended objects named, and who owns what maint touches",
+    doc: "no Flux object is failing, reconciling or suspended; reports which ones manage the node and kured",
     check,
     options: Options { configured_moments: |settings| &settings.gitops.moments, ..Options::DEFAULT },
 };
 
-/// Characters of a condition's message that are shown: those of Helm fill pages.
+/// The maximum length of a condition message in a finding. Helm's messages can be very long.
 const MAX_MESSAGE_CHARS: usize = 160;
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -67,10 +63,10 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     }
     let count = all.len();
-    draft.finish(format!("all {count} objects of Flux are applied{}", owners(input)))
+    draft.finish(format!("{} reconciled{}", crate::text::count(count, "Flux object"), owners(input)))
 }
 
-/// The objects of one kind; none where the kind is not there.
+/// Lists one kind. Returns `None` if it is not installed or cannot be read.
 fn read<'a, T>(
     draft: &mut Draft<'a>,
     input: &GateInput<'_>,
@@ -91,7 +87,7 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &
     let (status, reason, message, since, evidence) = match one.state() {
         FluxState::Ready => return,
         FluxState::Suspended => {
-            let message = format!("{kind} {name} is suspended: nothing of it is applied until somebody resumes it");
+            let message = format!("{kind} {name} is suspended: Flux applies no changes until it is resumed");
             (
                 Status::Warn,
                 Reason::GitOpsSuspended,
@@ -103,8 +99,8 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &
         FluxState::Reconciling(ready) => {
             let value = ready
                 .map_or_else(|| "missing".to_owned(), |ready| format!("{} {}", ready.status.as_str(), ready.reason));
-            let message = format!("{kind} {name} is being applied{}", condition_suffix(ready));
-            let evidence = Evidence::new(object, "status.conditions[Ready]", value, "True, of the present generation");
+            let message = format!("{kind} {name} is reconciling{}", condition_suffix(ready));
+            let evidence = Evidence::new(object, "status.conditions[Ready]", value, "True for the current generation");
             (Status::Block, Reason::GitOpsReconciling, message, since(ready), evidence)
         }
         FluxState::Failing(condition) => {
@@ -117,7 +113,7 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &
     };
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if status == Status::Block && after && was_failing(input, GateId::Gitops, &evidence) {
-        draft.add(Status::Warn, reason, format!("{message}; it was so before the run"), since, vec![evidence]);
+        draft.add(Status::Warn, reason, format!("{message}; already failing before the run"), since, vec![evidence]);
     } else {
         draft.add(status, reason, message, since, vec![evidence]);
     }
@@ -140,23 +136,23 @@ fn condition_suffix(condition: Option<&Condition>) -> String {
     }
 }
 
-/// Who applies the node's object and kured's DaemonSet, for the sentence: no judgement rests on it.
+/// Names the Flux objects that manage the Node and kured's DaemonSet. This only affects the message.
 fn owners(input: &GateInput<'_>) -> String {
     let mut parts = vec![String::new()];
     let node = input.facts.nodes.good().find(|node| node.metadata.name == input.target);
     if let Some(owner) = node.and_then(|node| owner_of(&node.metadata)) {
-        parts.push(format!("{owner} applies Node {}", input.target));
+        parts.push(format!("{owner} manages Node {}", input.target));
     }
     let daemon_sets: Vec<_> = input.facts.daemon_sets.good().collect();
     for installation in installations(&daemon_sets) {
         if let Some(owner) = owner_of(&installation.daemon_set.metadata) {
-            parts.push(format!("{owner} applies {}", installation.object()));
+            parts.push(format!("{owner} manages {}", installation.object()));
         }
     }
     parts.join("; ")
 }
 
-/// The labels that kustomize-controller and helm-controller put on what they apply.
+/// The ownership labels of kustomize-controller and helm-controller.
 const LABELS: [(&str, &str); 2] =
     [("Kustomization", "kustomize.toolkit.fluxcd.io"), ("HelmRelease", "helm.toolkit.fluxcd.io")];
 

@@ -1,13 +1,15 @@
-//! Gate `kubelet-reachability`: every API server reaches every kubelet by a fresh connection.
+//! Gate `kubelet-reachability`: every API server can reach every kubelet over a new connection.
 //!
-//! Judged is every pair of an expected API server and a node, whether the sweep has it or not: a pair that nobody
-//! asked is unknown. `start` asks all pairs, so that what is broken later was not broken before (k3s#13149);
-//! `handover` all without the target; `verify` and `settle` all again. At `verify` a pair with an end on *another* node
-//! that is not Ready only warns: that freezes the queue, and the target need not stay cordoned for it. The target's own
-//! pairs are never excused. What was broken at the start already only warns at `verify` and `settle`.
+//! Checks: every path from an expected API server to a node. A path that is missing from the sweep is unknown. `start`
+//! checks all paths to establish a baseline (k3s#13149), `handover` checks those that do not involve the target, and
+//! `verify` and `settle` check all again.
 //!
-//! Where `max_unavailable` is above 1, the columns of fewer workers than that only warn; an API server that does not
-//! answer, control-plane nodes and the target are judged strictly.
+//! A failed path only warns in these cases:
+//! - At `verify`, it ends on another node that is not Ready. That blocks later runs but does not keep the target
+//!   cordoned.
+//! - At `verify` and `settle`, it was already failing at the start.
+//! - It leads to a worker, and fewer than `max_unavailable` workers are affected. This never applies to the target, to
+//!   control-plane nodes or to an API server that does not respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +21,6 @@ use crate::facts::{Node, Observation};
 use crate::matrix::diagnosis::{Context, ObservedCell, Shape, diagnose};
 use crate::matrix::{self, ApiServer, Cell, CellVerdict, Matrix};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::KubeletReachability,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -31,21 +32,21 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KubeletPathUnknown,
     ],
     default_policy: Policy::Require,
-    doc: "every API server reaches every kubelet by a fresh connection",
+    doc: "every API server can reach every kubelet over a new connection",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
-/// Names shown in one sentence; all are in the evidence.
+/// The maximum number of paths in a message. The evidence lists the rest.
 const MAX_PATHS_SHOWN: usize = 5;
 
-/// One expected pair and what is known of it.
+/// One expected path and its probe result.
 struct ExpectedPath<'a> {
     server: &'a ApiServer,
     node: &'a Node,
-    /// None if the sweep has no such cell.
+    /// `None` if the sweep did not probe this path.
     cell: Option<&'a Cell>,
-    /// Why it only warns, if it is red.
+    /// The reason why a failure of this path only warns.
     exemption: Option<String>,
 }
 
@@ -89,7 +90,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     finding
 }
 
-/// Whether a run asks that has touched its node, and this gate had nothing to say when it began.
+/// Whether the run is past its start and this gate had no finding in the baseline.
 fn started_healthy(input: &GateInput<'_>) -> bool {
     input.moment != Moment::Start && input.run.is_some_and(|run| run.baseline.iter().all(|old| old.gate != GATE.id))
 }
@@ -97,8 +98,7 @@ fn started_healthy(input: &GateInput<'_>) -> bool {
 fn check_paths(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::KubeletReachability, input);
     if matches!(input.facts.matrix, Observation::NotAsked) && may_be_a_dump(input) {
-        return draft
-            .not_applicable(Reason::NotAsked, "only a live cluster can say which API server reaches which kubelet");
+        return draft.not_applicable(Reason::NotAsked, "checking kubelet reachability requires a live cluster");
     }
     let matrix = required_value(&mut draft, SourceId::Matrix, &input.facts.matrix);
     let servers = required_value(&mut draft, SourceId::ApiServers, &input.facts.api_servers);
@@ -106,7 +106,7 @@ fn check_paths(input: &GateInput<'_>) -> Finding {
     let (Some(matrix), Some(servers), Some(all)) = (matrix, servers, all) else { return draft.finish("") };
     if servers.is_empty() {
         let evidence = Evidence::new(SourceId::ApiServers.as_str(), "expected API servers", "none", "at least one");
-        draft.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be judged", evidence);
+        draft.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be checked", evidence);
     }
     let mut paths = expected_paths(input, matrix, servers, &all);
     mark_exemptions(input, &mut paths);
@@ -114,18 +114,20 @@ fn check_paths(input: &GateInput<'_>) -> Finding {
     report_unknown(&mut draft, &paths);
     let reachable = paths.iter().filter(|path| path.verdict() == CellVerdict::Green).count();
     let without = if input.moment == Moment::Handover { format!(" (without {})", input.target) } else { String::new() };
+    let passed = crate::text::count(reachable, "path");
     if is_limited_to_target(input, matrix) {
         let all = matrix.servers.len() * matrix.nodes.len();
         return draft.finish(format!(
-            "all {reachable} paths with an end on {} are whole{without}; {all} are more than are asked in full",
+            "{passed} involving {} reachable{without}; the full matrix of {all} is too large to probe",
             input.target
         ));
     }
-    draft.finish(format!("all {reachable} paths from {} API servers to the kubelets are whole{without}", servers.len()))
+    let origins = crate::text::count(servers.len(), "API server");
+    draft.finish(format!("{passed} from {origins} to the kubelets reachable{without}"))
 }
 
-/// The workers that may get another answer than the rest at the start: those with a pair that is not green. Where these
-/// are far more than may fail, it matters only to the first, which the evidence names.
+/// The workers whose finding at start can differ from the others: those with a failed path. If far more fail than the
+/// limit allows, only the first ones matter, because the evidence names only those.
 fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let (Some(matrix), Some(servers)) = (facts.matrix.known(), facts.api_servers.known()) else {
@@ -142,12 +144,12 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     first.chain(matrix.around.as_deref()).collect()
 }
 
-/// The matrix is larger than what is asked in full: only what the target's maintenance can break is asked.
+/// Whether the matrix is too large for a full sweep, so that only the target's paths were probed.
 fn is_limited_to_target(input: &GateInput<'_>, matrix: &Matrix) -> bool {
     matrix.around.as_deref() == Some(input.target)
 }
 
-/// Every pair that this moment asks for.
+/// The paths that this moment requires.
 fn expected_paths<'a>(
     input: &GateInput<'_>,
     matrix: &'a Matrix,
@@ -156,7 +158,7 @@ fn expected_paths<'a>(
 ) -> Vec<ExpectedPath<'a>> {
     let mut cells: BTreeMap<(&str, &str), &Cell> = BTreeMap::new();
     for cell in &matrix.cells {
-        // If a pair was asked twice, the worse answer stays.
+        // If a path was probed twice, keep the worse result.
         let known = cells.entry((&cell.server, &cell.node)).or_insert(cell);
         if known.verdict == CellVerdict::Green {
             *known = cell;
@@ -180,7 +182,7 @@ fn expected_paths<'a>(
     paths
 }
 
-/// Notes which red pairs only warn, and why.
+/// Marks the failed paths that only warn, with the reason.
 fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let away: BTreeSet<&str> = paths
         .iter()
@@ -202,19 +204,21 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
         let other_end = ends.into_iter().flatten().filter(|name| away.contains(name)).min();
         path.exemption = match other_end {
             Some(name) if input.moment == Moment::Verify => Some(format!(
-                "node {name} is not Ready, which does not keep {} cordoned; no other node starts",
+                "node {name} is not Ready, which blocks other runs but does not keep {} cordoned",
                 input.target
             )),
-            _ if tolerated && worker(path) => Some(format!("fewer than {limit} workers may fail (max_unavailable)")),
+            _ if tolerated && worker(path) => {
+                Some(format!("tolerated while fewer than {limit} workers fail (max_unavailable)"))
+            }
             _ if back && was_failing(input, GateId::KubeletReachability, &path.evidence()) => {
-                Some("it was so before the run".to_owned())
+                Some("already failing before the run".to_owned())
             }
             _ => None,
         };
     }
 }
 
-/// Adds one problem for pairs that belong together: it stops the run if one of them is not excused.
+/// Adds one problem for a group of paths. It only warns if all of them are exempt.
 fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message: &str, paths: &[&ExpectedPath<'_>]) {
     let blocking: Vec<&&ExpectedPath<'_>> = paths.iter().filter(|path| path.exemption.is_none()).collect();
     let (status, message, shown) = match (blocking.is_empty(), paths.iter().find_map(|path| path.exemption.as_deref()))
@@ -226,9 +230,9 @@ fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message:
     draft.add(status, reason, message, None, evidence);
 }
 
-/// What is proven to be broken, in the words of the diagnosis.
+/// Reports the paths that are known to be broken, using the wording of the diagnosis.
 fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
-    let new = if started_healthy(input) { "; no pair was broken when the run began" } else { "" };
+    let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
     let seen: Vec<ObservedCell<'_>> = paths.iter().map(ExpectedPath::observation).collect();
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), nodes::not_ready(path.node).is_none()));
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
@@ -249,12 +253,12 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
     }
 }
 
-/// The text of a certificate that names other addresses is a sign of a half-dead tunnel that ends at the API server's
-/// own kubelet, or of a changed address (k3s#5852); it is no expired certificate.
+/// A certificate for other addresses indicates a changed address or a stale tunnel that ends at the API server's own
+/// kubelet (k3s#5852). It does not mean that the certificate expired.
 fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
     let texts = paths.iter().filter_map(|path| path.cell).map(|cell| cell.detail.as_str());
     if texts.into_iter().any(|text| text.contains("x509") && text.contains("valid for")) {
-        ", where another kubelet than this one answered (half-dead tunnel, or a changed address; no expired certificate)"
+        ", and a different kubelet responded (stale tunnel or changed address, not an expired certificate)"
     } else {
         ""
     }
@@ -262,7 +266,7 @@ fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
 
 fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
     let open = || paths.iter().filter(|path| path.verdict() == CellVerdict::Unknown);
-    // What is excused is told apart, so that one excused pair does not hide in a sentence about others.
+    // Report exempt paths separately, so that they are not hidden in a message about other paths.
     for exempt in [false, true] {
         let part: Vec<&ExpectedPath<'_>> = open().filter(|path| path.exemption.is_some() == exempt).collect();
         if part.is_empty() {
@@ -279,8 +283,8 @@ fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
         } else {
             String::new()
         };
-        let message =
-            format!("{} of {} paths could not be judged: {}{more}", part.len(), paths.len(), names.join(", "));
+        let total = crate::text::count(paths.len(), "path");
+        let message = format!("{} of {total} could not be checked: {}{more}", part.len(), names.join(", "));
         add_problem(draft, Status::Unknown, Reason::KubeletPathUnknown, &message, &part);
     }
 }

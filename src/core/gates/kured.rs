@@ -1,13 +1,12 @@
-//! Gate `kured`: kured will really come, and only when told.
+//! Gate `kured`: kured will reboot the node, and only when maint allows it.
 //!
-//! It judges the pod that runs kured on the target by what that process was started with: during a rollout, and after a
-//! change that restarted nothing, the template says something else. It applies where kured is installed and acts: in a run
-//! by its action, in a look without a run as if it did. What the pod's metric `kured_reboot_required` says is not asked
-//! here.
+//! Checks: the kured pod on the target, by the arguments that it was started with, because the template can differ
+//! during a rollout or after a change that restarted nothing. The gate applies if kured is installed and is the run's
+//! action. Outside a run, that action is assumed. The metric `kured_reboot_required` is not checked.
 //!
-//! A foreign holder of the lock is gate `exclusive`'s, unless it is no node and leaves no free slot. Here an entry of
-//! ours that belongs to another record blocks: until kured has asked again on that node, it may still act on a go that
-//! it heard. At `settle` nothing of the run may be left in any lock but its own hold, whoever acted.
+//! Gate `exclusive` reports other holders of kured's lock. This gate blocks if a deleted node leaves no free slot, or
+//! if another Maintenance has an entry: kured on that node may act on an earlier approval until it queries maint again.
+//! At `settle`, for any action, the run must have nothing left in any lock except its own entry.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +24,6 @@ use crate::kured::{
     installations, lint_flags, lock_annotations, pods_of,
 };
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Kured,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
@@ -51,7 +49,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KuredWishUnconfirmed,
     ],
     default_policy: Policy::Require,
-    doc: "kured will really come, and only when told",
+    doc: "kured will reboot the node, and only when maint allows it",
     check,
     options: Options::DEFAULT,
 };
@@ -70,7 +68,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let acts = input.run.and_then(|run| run.action).is_none_or(|action| action == Action::Kured);
     if !acts || !input.scope.reboots {
-        return draft.not_applicable(Reason::Passed, "kured does not act here");
+        return draft.not_applicable(Reason::Passed, "this maintenance does not use kured");
     }
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref().unwrap_or_default());
@@ -87,7 +85,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(summary)
 }
 
-/// The kured of the target; says what passes.
+/// Checks the kured pod on the target and returns the pass message.
 fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -> String {
     let here = |pod: &&&KuredPod| {
         pod.node_name.as_deref() == Some(input.target) && !pod.is_finished() && container_of(&pod.containers).is_some()
@@ -95,13 +93,13 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
     let found: Vec<&KuredPod> = pods.iter().filter(here).copied().collect();
     let staying = found.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none()).count();
     if found.is_empty() {
-        let message = format!("no pod of kured runs on {}: it will never come for this node", input.target);
+        let message = format!("no kured pod is running on {}, so kured cannot reboot it", input.target);
         let evidence = Evidence::new(format!("Node {}", input.target), "pods of kured", "none", "one, Ready");
         draft.block(Reason::KuredPodNotReady, message, evidence);
     }
     if staying > 1 {
         let names: Vec<String> = found.iter().map(|pod| pod.metadata.full_name()).collect();
-        let message = format!("{} kureds run on {}: {}", found.len(), input.target, names.join(", "));
+        let message = format!("{} kured pods are running on {}: {}", found.len(), input.target, names.join(", "));
         let evidence = Evidence::new(format!("Node {}", input.target), "pods of kured", names.join(", "), "one");
         draft.block(Reason::KuredTwiceOnNode, message, evidence);
     }
@@ -110,7 +108,7 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
         let object = format!("Pod {}", pod.metadata.full_name());
         if !pod.is_ready() {
             let seen = if pod.metadata.deletion_timestamp.is_some() { "being deleted" } else { "not Ready" };
-            let message = format!("{object}, the kured of {}, is {seen}", input.target);
+            let message = format!("{object} (kured on {}) is {seen}", input.target);
             draft.block(
                 Reason::KuredPodNotReady,
                 message,
@@ -123,8 +121,7 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
         }
         let version = flags.version.as_ref().map_or_else(|_| "?".to_owned(), ToString::to_string);
         let period = flags.format_value(crate::kured::Flag::Period);
-        summary =
-            format!("kured {version} on {} asks maint every {period}, and only then takes its lock", input.target);
+        summary = format!("kured {version} on {} queries maint every {period} before it takes its lock", input.target);
     }
     summary
 }
@@ -147,11 +144,11 @@ fn check_rollout(draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &
             observed,
             format_generation(generation)
         );
-        let message = format!("{object} is being rolled out ({seen}): a kured that starts gives its lock back");
+        let message = format!("{object} is being rolled out ({seen}): kured releases its lock when it restarts");
         draft.block(Reason::KuredRollingOut, message, Evidence::new(&object, "status", seen, "all pods updated"));
         return;
     }
-    // A set: with thousands of pods there is one revision as a rule.
+    // Use a set, because even thousands of pods usually share one revision.
     let revisions: BTreeSet<Option<&str>> = pods_of(daemon_set, pods).map(|pod| pod.revision.as_deref()).collect();
     if revisions.len() > 1 {
         let seen = revisions.iter().map(|one| one.unwrap_or("none")).collect::<Vec<_>>().join(", ");
@@ -165,7 +162,7 @@ fn format_generation(generation: Option<i64>) -> String {
     generation.map_or_else(|| "unknown".to_owned(), |generation| generation.to_string())
 }
 
-/// Format, our own holds, and what would take the annotation away.
+/// Checks the lock's format, its holders, and whether Flux would remove the annotation.
 fn check_locks(
     input: &GateInput<'_>,
     draft: &mut Draft<'_>,
@@ -176,8 +173,8 @@ fn check_locks(
         LockLocations::Found(places) => places,
         LockLocations::NotInstalled => return,
         LockLocations::Unreadable(why) => {
-            let evidence = Evidence::new("kured's DaemonSets", "its lock", &why, "one place and one format");
-            let message = format!("where kured's lock is, and of which format, is not known: {why}");
+            let evidence = Evidence::new("kured's DaemonSets", "its lock", &why, "one location and one format");
+            let message = format!("cannot determine the location and format of kured's lock: {why}");
             return draft.unknown(Reason::KuredSettingUnreadable, message, evidence);
         }
     };
@@ -186,9 +183,9 @@ fn check_locks(
         if !place.format_matches() {
             let seen = place.text.clone().unwrap_or_default();
             let message = format!(
-                "kured's lock on {object} has not the format of --concurrency {}: kured {}",
+                "kured's lock on {object} has the wrong format for --concurrency {}: kured {}",
                 place.concurrency,
-                if place.concurrency > 1 { "writes it over at once" } else { "never takes it" }
+                if place.concurrency > 1 { "will overwrite it" } else { "can never acquire it" }
             );
             let wanted = if place.concurrency > 1 { "a list of locks" } else { "one lock" };
             draft.block(Reason::KuredLockFormat, message, Evidence::new(&object, &field, seen, wanted));
@@ -196,7 +193,7 @@ fn check_locks(
         for entry in entries(place.text.as_deref()) {
             if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid)) {
                 let message = describe_other_maintenance(&object, &entry, uid, maintenances);
-                let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or this run's own");
+                let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             }
         }
@@ -205,8 +202,8 @@ fn check_locks(
     }
 }
 
-/// Whoever no longer exists never gives his slot back, so that kured would never take the lock: the node would be
-/// drained for nothing. Holders that exist are gate `exclusive`'s.
+/// Blocks if the lock is full and a holder no longer exists. That slot is never released, so the node would be drained
+/// for nothing. Gate `exclusive` handles holders that exist.
 fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &LockLocation, field: &str) {
     if !matches!(input.facts.nodes, Observation::Known { .. }) || !place.format_matches() {
         return;
@@ -221,11 +218,11 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &Loc
     let Some(entry) = taken.iter().find(is_stale).filter(|_| taken.len() >= place.concurrency.max(1)) else { return };
     let (object, holder) = (place.object(), &entry.node_id);
     let message = format!(
-        "kured's lock on {object} names {holder}, which is no node, and has no free slot: kured on {} would never take \
-         it; `maint lock release --holder {holder}` frees it",
+        "kured on {} cannot acquire its lock on {object}: there is no free slot, and holder {holder} is not a \
+         node; release it with `maint lock release --holder {holder}`",
         input.target
     );
-    let evidence = Evidence::new(&object, field, holder, "free, or a node");
+    let evidence = Evidence::new(&object, field, holder, "free, or held by a node");
     draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
 }
 
@@ -235,15 +232,15 @@ fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], place: 
     if let Some((label, manager)) = flux_strips_lock(daemon_set, &place.key) {
         let object = place.object();
         let message = format!(
-            "Flux will take kured's lock off {object} at its next reconciliation: `{manager}` set it, and the object is Flux's \
-             ({label})"
+            "Flux will remove kured's lock from {object} at its next reconciliation: `{manager}` set it, and \
+             Flux manages the object ({label})"
         );
         let field = format!("metadata.managedFields of {}", place.key);
         draft.warn(Reason::KuredLockStripped, message, Evidence::new(object, field, manager, "maint or kured"));
     }
 }
 
-/// The entries of a lock; none of one that cannot be read, which gate `exclusive` tells.
+/// The entries of a lock. An unreadable lock has none, and gate `exclusive` reports it.
 fn entries(text: Option<&str>) -> Vec<Entry> {
     text.and_then(|text| Lock::parse(text).ok()).map(|lock| lock.entries).unwrap_or_default()
 }
@@ -252,7 +249,7 @@ fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
     input.run.is_some_and(|run| run.maintenance_uid == uid)
 }
 
-/// What an entry of another record means.
+/// Describes a lock entry that belongs to another Maintenance.
 pub(super) fn describe_other_maintenance(
     object: &str,
     entry: &Entry,
@@ -261,17 +258,19 @@ pub(super) fn describe_other_maintenance(
 ) -> String {
     match maintenances.iter().find(|record| record.metadata.uid == uid) {
         Some(record) => format!(
-            "the run {} of node {} ({}) holds kured's lock on {object}, until it is over and kured on {} has asked again",
+            "Maintenance {} (node {}, {}) holds kured's lock on {object} until it finishes and kured on {} has \
+             queried maint again",
             record.metadata.name, record.node_name, record.phase, record.node_name
         ),
         None => format!(
-            "a run of ours that is gone holds kured's lock on {object} ({}): `maint lock release --holder {}` frees it",
+            "a deleted Maintenance holds kured's lock on {object} ({}); release it with `maint lock release \
+             --holder {}`",
             entry.node_id, entry.node_id
         ),
     }
 }
 
-/// kured's own word, as far as the cluster shows it: its question, or its annotation on the node.
+/// Checks that kured requested the reboot, by a recorded query or by its annotation on the node.
 fn check_reboot_request<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, maintenances: Option<&[&Maintenance]>) {
     let Some(nodes) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
     let node = nodes.iter().find(|node| node.metadata.name == input.target);
@@ -286,14 +285,15 @@ fn check_reboot_request<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, mai
     });
     let seen = match query {
         Some(query) if query.source == QueryOrigin::Kured => return,
-        Some(query) => format!("a question at {} that did not come from kured's pod or node", query.at),
-        None => "no question of kured".to_owned(),
+        Some(query) => format!("the query at {} did not come from kured's pod or node", query.at),
+        None => "no query from kured".to_owned(),
     };
     let message = format!(
-        "nothing confirms that kured wants {} rebooted: {seen}, and no annotation {ANNOTATION_KURED_IN_PROGRESS}",
+        "cannot confirm that kured requested a reboot of {}: {seen}, and the node has no \
+         {ANNOTATION_KURED_IN_PROGRESS} annotation",
         input.target
     );
-    let evidence = Evidence::new(format!("Node {}", input.target), ANNOTATION_ASKED, seen, "a question of kured");
+    let evidence = Evidence::new(format!("Node {}", input.target), ANNOTATION_ASKED, seen, "a query from kured");
     draft.block(Reason::KuredWishUnconfirmed, message, evidence);
 }
 
@@ -301,7 +301,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
     let (locks, hidden) = lock_annotations(daemon_sets);
     for (daemon_set, problem) in hidden {
         let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
-        let message = format!("where kured's lock is, is not known: {problem} ({object})");
+        let message = format!("cannot locate kured's lock: {problem} ({object})");
         draft.unknown(
             Reason::KuredSettingUnreadable,
             message,
@@ -309,7 +309,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
         );
     }
     if locks.is_empty() {
-        return draft.not_applicable(Reason::NotInstalled, "there is no lock of kured");
+        return draft.not_applicable(Reason::NotInstalled, "no kured lock exists");
     }
     for (daemon_set, key) in locks {
         let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
@@ -328,26 +328,26 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
             check_leftover_entry(input, &mut draft, &object, &field, entry);
         }
     }
-    draft.finish(format!("kured's lock no longer names {}, and no run of ours but this one holds it", input.target))
+    draft.finish(format!("kured's lock is not held by {} or by another Maintenance", input.target))
 }
 
 fn check_leftover_entry(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, field: &str, entry: &Entry) {
-    let evidence = Evidence::new(object, field, &entry.node_id, "free, or this run's own");
+    let evidence = Evidence::new(object, field, &entry.node_id, "free, or held by this run");
     let (reason, message) = match owner_of(entry) {
         Some(uid) if is_own(input, uid) => return,
         Some(uid) => (Reason::KuredLockHeldByMaint, describe_other_maintenance(object, entry, uid, &[])),
         None if entry.node_id == input.target => {
             let expired =
-                if entry.is_expired(input.now) { "; it has expired, and kured will not give it back" } else { "" };
+                if entry.is_expired(input.now) { "; it has expired, so kured will not release it" } else { "" };
             (
                 Reason::KuredLockNotReleased,
-                format!("kured on {} has not given its lock on {object} back{expired}", input.target),
+                format!("kured on {} has not released its lock on {object}{expired}", input.target),
             )
         }
         None => return,
     };
     let (status, message) = if was_failing(input, GateId::Kured, &evidence) {
-        (Status::Warn, format!("{message}; it was so before the run"))
+        (Status::Warn, format!("{message}; already failing before the run"))
     } else {
         (Status::Block, message)
     };

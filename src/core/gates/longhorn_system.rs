@@ -1,34 +1,31 @@
-//! Gate `longhorn-system`: what Longhorn runs on is whole, and it will let the node be drained.
+//! Gate `longhorn-system`: Longhorn's components are healthy, and Longhorn will allow the drain.
 //!
-//! # Checks
-//! | moment | what it asks |
-//! |---|---|
-//! | start | every Longhorn node Ready, the target's too; instance managers of the others running, none orphaned; disks of the others Ready; nothing being moved away; shared volumes served; with strategy drain, Longhorn's own verdict on the drain: no volume attached to the target by hand, each replica there with a running, protected other (or a place to be moved to, where `node-drain-policy` moves) |
-//! | handover | nodes, instance managers, evictions and shared volumes of the others |
-//! | verify | Longhorn's node of the target Ready; its instance manager is not asked, since Longhorn starts none on a cordoned node |
-//! | settle | all as at the start but the drain, and of the target also its instance manager, its disks, and that it takes replicas |
+//! Checks:
+//! - start: every Longhorn node is Ready, including the target. On the other nodes, instance managers are running and
+//!   disks are Ready. No instance manager is orphaned, no replica is being evicted, and shared volumes are served. With
+//!   strategy drain, no volume is manually attached to the target, and each replica there has a running, protected
+//!   peer, or a node to move to if `node-drain-policy` evicts.
+//! - handover: the nodes, instance managers, evictions and shared volumes of the other nodes.
+//! - verify: the target's Longhorn node is Ready. Its instance manager is not checked, because Longhorn starts none on
+//!   a cordoned node.
+//! - settle: the same as start without the drain checks, plus the target's instance manager, disks and schedulability.
 //!
-//! At verify and settle, what was already so at the start only warns. Whether another copy is healthy, and on a
-//! schedulable node, is told by gate `longhorn-volumes`; here only what else Longhorn wants of it.
+//! At verify and settle, a problem that already existed at the start only warns. Gate `longhorn-volumes` checks that
+//! another healthy replica exists on a schedulable node.
 //!
-//! # Why
-//! Longhorn lifts the budget of an instance manager only when no engine is left there and every replica has another
-//! one that runs and is protected itself; a volume that a person attached never leaves (longhorn#5910, #10833,
-//! harvester#6264). A node that Longhorn does not call Ready neither takes replicas back nor ends a drain.
+//! Why: Longhorn removes an instance manager's budget only when no engine is left there and every replica has a
+//! running, protected peer. A manually attached volume never detaches (longhorn#5910, #10833, harvester#6264). A
+//! Longhorn node that is not Ready accepts no replicas and never finishes a drain.
 //!
-//! # Source of truth
-//! `longhorn.io/v1beta2` nodes, instancemanagers, volumeattachments, volumes, replicas, engines and settings in
-//! `[longhorn] namespace`; `policy/v1` PodDisruptionBudgets there; core Nodes.
+//! Source of truth: `longhorn.io/v1beta2` nodes, instancemanagers, volumeattachments, volumes, replicas, engines and
+//! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes.
 //!
-//! # Blocks which scopes
-//! All. What only a drain meets is asked with strategy drain only.
+//! Scopes: all. The drain checks apply only to strategy drain.
 //!
-//! # When unknown
-//! A list that could not be read, an object that was not understood, a drain policy that this version does not know.
-//! Longhorn before 1.5 has no volumeattachments: then nothing is said of volumes that a person attached.
+//! When unknown: a list could not be read, an object is malformed, or the drain policy is unknown. Longhorn before 1.5
+//! has no volumeattachments, so manual attachments are not detected there.
 //!
-//! # Runbook
-//! `runbooks/Longhorn*.md`
+//! Runbook: `runbooks/Longhorn*.md`
 
 mod drain;
 mod managers;
@@ -43,7 +40,6 @@ use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use system::{Problem, Selection, System};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::LonghornSystem,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -60,12 +56,12 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
-    doc: "Longhorn's nodes, instance managers and disks whole; it will let the node be drained",
+    doc: "Longhorn's nodes, instance managers and disks are healthy; Longhorn will allow the drain",
     check,
     options: Options { batch: Batch::Custom(check_each), ..Options::DEFAULT },
 };
 
-/// In the order in which a person wants to hear of them: among several the first speaks.
+/// In order of importance. The first reason that applies supplies the message.
 const REASONS: &[Reason] = &[
     Reason::LonghornNodeNotReady,
     Reason::LonghornInstanceManagerNotRunning,
@@ -85,10 +81,14 @@ fn check(input: &GateInput<'_>) -> Finding {
     let members = match draft.read(SourceId::LonghornNodes, &input.facts.longhorn_nodes) {
         Read::Known(members) => members,
         Read::Unreadable => return draft.finish(""),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no nodes of Longhorn"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn nodes"),
         Read::Absent if input.facts.longhorn_volumes.known().is_some() => {
-            let evidence = Evidence::new("longhorn-nodes", "read", "absent", "as there are volumes: a list");
-            draft.unknown(Reason::ObservationFailed, "Longhorn has volumes, but no kind Node", evidence);
+            let evidence = Evidence::new("longhorn-nodes", "read", "absent", "a list, because volumes exist");
+            draft.unknown(
+                Reason::ObservationFailed,
+                "Longhorn volumes exist, but the Longhorn Node kind does not",
+                evidence,
+            );
             return draft.finish("");
         }
         Read::Absent => {
@@ -100,8 +100,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     build_finding(draft, input, problems.unwrap_or_default(), count)
 }
 
-/// The answers for many nodes at the start; none where the nodes are not known. What is fine for nobody in particular
-/// can only stop the nodes that it is on.
+/// Returns the findings for many nodes at start, or `None` if the nodes are unknown. An object that has no problem
+/// regardless of the target can only block the nodes that it is on.
 fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
     let mut draft = Draft::new(GateId::LonghornSystem, no_target);
     let Read::Known(members) = draft.read(SourceId::LonghornNodes, &no_target.facts.longhorn_nodes) else {
@@ -160,14 +160,14 @@ fn find_problems(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem>
     problems
 }
 
-/// At verify and settle what was so at the start holds nobody.
+/// At verify and settle, a problem that existed at the start only warns.
 fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let seen = problem.evidence.first();
     let known =
         back && seen.is_some_and(|first| super::support::reading::was_failing(input, GateId::LonghornSystem, first));
     let (status, message) = match problem.status {
-        Status::Block if known => (Status::Warn, format!("{} (as at the start)", problem.message)),
+        Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
         status => (status, problem.message),
     };
     draft.add(status, problem.reason, message, problem.since, problem.evidence);
@@ -175,12 +175,11 @@ fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
 
 fn pass(input: &GateInput<'_>, count: usize) -> String {
     let target = input.target;
+    let ready = format!("{} Ready", crate::text::count(count, "Longhorn node"));
     match (input.moment, input.strategy) {
-        (Moment::Verify, _) => format!("Longhorn says that {target} is Ready"),
-        (Moment::Start, Strategy::Drain) => {
-            format!("all {count} Longhorn nodes are Ready, with what a drain of {target} needs of them")
-        }
-        (Moment::Handover, _) => format!("Longhorn is whole without {target}"),
-        _ => format!("all {count} Longhorn nodes are Ready, with their instance managers and disks"),
+        (Moment::Verify, _) => format!("Longhorn reports {target} as Ready"),
+        (Moment::Start, Strategy::Drain) => format!("{ready}; Longhorn will allow the drain of {target}"),
+        (Moment::Handover, _) => format!("Longhorn is healthy without {target}"),
+        _ => format!("{ready}; instance managers and disks are healthy"),
     }
 }

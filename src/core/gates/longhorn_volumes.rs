@@ -1,38 +1,32 @@
-//! Gate `longhorn-volumes`: no Longhorn volume degraded, rebuilding or in transition; no last copy on the node.
+//! Gate `longhorn-volumes`: no Longhorn volume is degraded, rebuilding or in transition, and no volume has its last
+//! replica on the node.
 //!
-//! # Checks
-//! Per volume that is not being deleted: its state; while attached its robustness, what is at work on it (rebuild,
-//! restore, expansion, migration, switch-over) and how many copies are really healthy; where the last healthy copy
-//! is. *Healthy* is a copy with `healthyAt`, without `failedAt`, not in deletion, on a Ready node, and in mode RW
-//! while the volume is attached.
+//! Checks: for each volume that is not being deleted, its state and the location of its last healthy replica. For an
+//! attached volume, also its robustness, its number of healthy replicas and any operation in progress (rebuild,
+//! restore, expansion, migration, switchover). A replica is healthy if it has `healthyAt`, has no `failedAt`, is not
+//! being deleted, is on a Ready node, and is in mode RW while the volume is attached.
+//! - start: all checks apply.
+//! - handover: replicas on other nodes must be healthy and idle. Replicas on the target may have failed, because a
+//!   drain stops them.
+//! - settle: all checks apply except the location of the last replica. A problem that already existed at the start only
+//!   warns.
 //!
-//! | moment | what it asks |
-//! |---|---|
-//! | start | everything |
-//! | handover | every copy that is not on the target is healthy and nothing is at work there; the target's own copies may be failed, since a drain stops them |
-//! | settle | everything but what only matters before a node goes (where the last copy is); what was already so at the start only warns |
+//! Robustness flaps at the end of a rebuild, so a volume must be healthy on two reads 60s apart. The gate is stateless,
+//! so the reconciler evaluates it twice.
 //!
-//! That a volume must have been healthy for 60 s on two reads (robustness flaps at the end of a rebuild) needs a
-//! memory, which a pure check has not: the driver of the run asks twice.
+//! Why: `robustness: healthy` does not mean that the node can go down. A volume with one replica is "healthy", two
+//! replicas can share a node, and a detached volume is always "unknown" (longhorn#1035, #1940, #4355, #9141).
 //!
-//! # Why
-//! `robustness: healthy` does not say that the node may go: a volume with one replica is "healthy", two replicas may
-//! share a node, and a detached volume is always "unknown". longhorn#1035, #1940, #4355, #9141.
+//! Source of truth: `longhorn.io/v1beta2` volumes, replicas, engines and settings in `[longhorn] namespace`, and core
+//! Nodes. VolumeAttachments only show how long a volume has been attaching.
 //!
-//! # Source of truth
-//! `longhorn.io/v1beta2` volumes, replicas, engines and settings in `[longhorn] namespace`; core Nodes.
-//! VolumeAttachments only tell how long a volume has been attaching.
+//! Scopes: all, including service-restart, because a cordon alone prevents rebuilds on the node.
 //!
-//! # Blocks which scopes
-//! All, service-restart too: its cordon alone keeps Longhorn from rebuilding onto the node.
+//! When unknown: a list could not be read, an object is malformed, a state or robustness value is unrecognized, an
+//! attached volume has no engine, or a volume is erasure-coded. An unreadable setting only matters if the result
+//! depends on it.
 //!
-//! # When unknown
-//! A list that could not be read, an object that was not understood, a word for state or robustness that this
-//! version does not know, an attached volume without its engine, an erasure-coded volume. Settings only where an
-//! answer depends on them.
-//!
-//! # Runbook
-//! `runbooks/Longhorn*.md`
+//! Runbook: `runbooks/Longhorn*.md`
 
 mod attached;
 mod detached;
@@ -51,7 +45,6 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::facts::longhorn::Volume;
 use view::{LonghornIndex, Problem, VolumeState};
 
-/// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::LonghornVolumes,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
@@ -65,12 +58,12 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
-    doc: "no Longhorn volume degraded, rebuilding or in transition; no last copy on the node",
+    doc: "no Longhorn volume is degraded, rebuilding or in transition; no last replica is on the node",
     check,
     options: Options { batch: Batch::Custom(check_each), ..Options::DEFAULT },
 };
 
-/// In the order in which a person wants to hear of them: among several the first speaks.
+/// In order of importance. The first reason that applies supplies the message.
 const REASONS: &[Reason] = &[
     Reason::LonghornVolumeFaulted,
     Reason::LonghornLastReplicaOnTarget,
@@ -92,10 +85,14 @@ fn check(input: &GateInput<'_>) -> Finding {
     let volumes = match draft.read(SourceId::LonghornVolumes, &facts.longhorn_volumes) {
         Read::Known(volumes) => volumes,
         Read::Unreadable => return draft.finish(""),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no Longhorn volumes"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn volumes"),
         Read::Absent if facts.longhorn_replicas.good().next().is_some() => {
-            let evidence = Evidence::new("longhorn-volumes", "read", "absent", "as there are replicas: a list");
-            draft.unknown(Reason::ObservationFailed, "there are Longhorn replicas, but no kind Volume", evidence);
+            let evidence = Evidence::new("longhorn-volumes", "read", "absent", "a list, because replicas exist");
+            draft.unknown(
+                Reason::ObservationFailed,
+                "Longhorn replicas exist, but the Longhorn Volume kind does not",
+                evidence,
+            );
             return draft.finish("");
         }
         Read::Absent => {
@@ -106,8 +103,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     build_finding(draft, input, find_problems(&cluster, &volumes), &pass_message(&volumes))
 }
 
-/// The answers for many nodes at the start; none where there is no list of volumes. A volume that is fine for nobody in
-/// particular can only stop the nodes that it is on.
+/// Returns the findings for many nodes at start, or `None` if the volumes are unknown. A volume that has no problem
+/// regardless of the target can only block the nodes that it is on.
 fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
     let mut draft = Draft::new(GateId::LonghornVolumes, no_target);
     let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &no_target.facts.longhorn_volumes) else {
@@ -131,7 +128,7 @@ fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<
     for problem in problems {
         let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::LonghornVolumes, first));
         let (status, message) = match problem.status {
-            Status::Block if known => (Status::Warn, format!("{} (as at the start)", problem.message)),
+            Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
             status => (status, problem.message),
         };
         draft.add(status, problem.reason, message, problem.since, problem.evidence);
@@ -140,10 +137,10 @@ fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<
     draft.finish(pass)
 }
 
-/// When Longhorn's last wait for a failed replica to come back ends: only then it makes a new one. None where nothing
-/// waits, or nobody can tell until when.
+/// When the last replica replenishment wait ends. Longhorn creates a replacement replica only after that. Returns
+/// `None` if no volume is waiting or the end is unknown.
 pub(crate) fn replenishment_ends<'a>(input: &'a GateInput<'a>) -> Option<Timestamp> {
-    // What could not be read is told by the gate itself.
+    // The gate itself reports failed reads.
     let mut draft = Draft::new(GateId::LonghornVolumes, input);
     let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &input.facts.longhorn_volumes) else {
         return None;
@@ -156,7 +153,7 @@ pub(crate) fn replenishment_ends<'a>(input: &'a GateInput<'a>) -> Option<Timesta
     ends.filter(|end| *end > input.now).max()
 }
 
-/// All that is known of Longhorn.
+/// Reads the Longhorn state that the gate needs.
 fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> LonghornIndex<'a> {
     let facts = input.facts;
     let because = "Longhorn is installed";
@@ -167,7 +164,7 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> LonghornIndex<'a
     LonghornIndex::new(input, nodes, settings, replicas, engines)
 }
 
-/// What is wrong with the volumes.
+/// Collects the problems of these volumes.
 fn find_problems<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for volume in volumes {
@@ -182,6 +179,6 @@ fn pass_message(volumes: &[&Volume]) -> String {
     let attached = volumes.iter().filter(|volume| volume.state == "attached").count();
     match volumes.len() {
         0 => "Longhorn has no volumes".to_owned(),
-        all => format!("all {all} Longhorn volumes are whole ({attached} attached)"),
+        all => format!("{} healthy ({attached} attached)", crate::text::count(all, "Longhorn volume")),
     }
 }

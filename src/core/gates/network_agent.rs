@@ -1,34 +1,30 @@
-//! Gate `network-agent`: the agents of the network plug-in are at work.
+//! Gate `network-agent`: the agents of the network plugin (Cilium, Calico, flannel and others) are Ready. Applies to
+//! all scopes.
 //!
-//! # Checks
-//! | moment | what it asks of Cilium, Calico, flannel and the like |
-//! |---|---|
-//! | start | no rollout of the agents; on every Ready node a Ready agent and no taint that waits for one; where the settings say so, each CiliumNode has the pod CIDRs of its Node. Agents that reach the API through the target's address alone are told |
-//! | handover | the same of the other nodes |
-//! | verify | the target's agent has been Ready for 30 s since the return, and the taint is gone; after a control-plane node also a Ready agent on every other Ready node |
-//! | settle | as at the start; what was no better then only warns |
+//! Checks:
+//! - Start: no agent rollout is in progress, and every Ready node has a Ready agent and no network taint. If
+//!   configured, the pod CIDRs of each CiliumNode match its Node. Agents that reach the API server only through the
+//!   target's address cause a warning.
+//! - Handover: the same readiness checks, for the other nodes.
+//! - Verify: the target's agent has been Ready for 30s since the node returned, and the taint is gone. If the target is
+//!   a control-plane node, every other Ready node also needs a Ready agent.
+//! - Settle: as at the start, but a failure that already existed then only warns.
 //!
-//! Nodes that are not Ready are gate `nodes-ready`'s. Where `max_unavailable` is above 1, fewer failing workers than that
-//! only warn.
+//! Gate `nodes-ready` handles nodes that are not Ready. Failing workers only warn while there are fewer of them than
+//! `max_unavailable`.
 //!
-//! # Why
-//! A node can be Ready while its agent is not (cilium#37477), a taint that goes too early lets pods start without a
-//! network (cilium#29405, #23394, terraform-hcloud-kube-hetzner#270), a restart of the agents ended Longhorn's instance
-//! managers (cilium#16669), and agents lost their API with the server that went (cilium#34653, #38365, #31033).
+//! Why: a node can be Ready while its agent is not (cilium#37477). A taint that is removed too early lets pods start
+//! without a network (cilium#29405, cilium#23394, terraform-hcloud-kube-hetzner#270). An agent restart can terminate
+//! Longhorn's instance managers (cilium#16669). Agents can lose API access when a control-plane node goes down
+//! (cilium#34653, cilium#38365, cilium#31033).
 //!
-//! # Source of truth
-//! `apps/v1` DaemonSets that select their pods as a known plug-in does, the pods that they control, core Nodes,
-//! `cilium.io/v2` CiliumNodes. k3s' own flannel has no agent that can be seen. Left out: plug-ins' operators, which a
-//! drain moves like any pod.
+//! Source of truth: `apps/v1` DaemonSets whose selector matches a known plugin, their pods, Nodes and `cilium.io/v2`
+//! CiliumNodes. The flannel embedded in k3s has no agent pod. Plugin operators are not checked, because a drain moves
+//! them like any other pod.
 //!
-//! # Blocks which scopes
-//! All.
+//! When unknown: a list cannot be read, an object is malformed, or an agent does not report when it became Ready.
 //!
-//! # When unknown
-//! A list that could not be read, an object that was not understood, an agent that does not say since when it is Ready.
-//!
-//! # Runbook
-//! `runbooks/NetworkAgent*.md`, `runbooks/NetworkPodCIDRMismatch.md`
+//! Runbooks: `runbooks/NetworkAgent*.md`, `runbooks/NetworkPodCIDRMismatch.md`
 
 mod agents;
 #[cfg(test)]
@@ -44,7 +40,7 @@ use crate::facts::{DaemonSet, Node};
 use crate::network::{Plugin, plugin_of};
 use agents::AgentChecker;
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::NetworkAgent,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -58,7 +54,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::NetworkPodCIDRMismatch,
     ],
     default_policy: Policy::Require,
-    doc: "agents of the network plug-in (Cilium, Calico, flannel ...) Ready where they must be",
+    doc: "network plugin agents (Cilium, Calico, flannel and others) are Ready",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -71,7 +67,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let agents: Vec<(Plugin, &DaemonSet)> =
         daemon_sets.into_iter().filter_map(|one| Some((plugin_of(one)?, one))).collect();
     if agents.is_empty() {
-        let message = "no DaemonSet runs the agent of a network plug-in (k3s' own flannel has none)";
+        let message = "no network plugin DaemonSet was found (the flannel embedded in k3s has none)";
         return draft.not_applicable(Reason::NotInstalled, message);
     }
     let pods = required(&mut draft, SourceId::NetworkAgentPods, &input.facts.network_agent_pods);
@@ -96,14 +92,14 @@ fn check(input: &GateInput<'_>) -> Finding {
     names.dedup();
     let names = names.join(", ");
     draft.finish(match input.moment {
-        Moment::Verify => format!("the agent of {names} on {} is Ready", input.target),
-        Moment::Handover => format!("the agents of {names} are Ready on every other node"),
-        _ => format!("the agents of {names} are Ready on every node"),
+        Moment::Verify => format!("the {names} agent on {} is Ready", input.target),
+        Moment::Handover => format!("the {names} agents are Ready on all other nodes"),
+        _ => format!("the {names} agents are Ready on all nodes"),
     })
 }
 
-/// The nodes that may get another answer than the rest at the start: those that are not judged as others, that
-/// something is wrong on, or whose address an agent is given.
+/// The nodes whose finding at the start may differ from the rest: those that are not Ready, have a problem, or whose
+/// address is in an agent's environment.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let all: Vec<&Node> = facts.nodes.good().collect();

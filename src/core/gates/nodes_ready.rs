@@ -1,14 +1,14 @@
-//! Gate `nodes-ready`: other nodes Ready with a fresh Lease, no pressure, network up.
+//! Gate `nodes-ready`: the other nodes are healthy.
 //!
-//! Counted like rule 2 counts: where `max_unavailable` is above 1, fewer failing workers than that are a warning;
-//! control-plane nodes are judged strictly whatever the limit. A worker of which something is unknown counts as
-//! failing, which is the worst it can be.
+//! Checks: each node is Ready and has a fresh Lease, no resource pressure and an available network. Failing workers
+//! only warn while there are fewer of them than `max_unavailable`. A worker in an unknown state counts as failing. The
+//! limit never applies to control-plane nodes.
 //!
-//! At `verify` the others only warn: the target is back and is not kept cordoned for them; the plan freezes the queue
-//! and pages. At `settle` all nodes are asked, the target too, and what failed at the start already only warns.
+//! At `verify`, other nodes only warn, so that they do not keep the target cordoned. The planner freezes the queue and
+//! pages instead. At `settle`, the target is checked too, and a failure that existed at the start only warns.
 //!
-//! A kubelet always reports `MemoryPressure`, `DiskPressure` and `PIDPressure` (kubelet's nodestatus setters), so a
-//! missing one is unknown. `NetworkUnavailable` is set by a cloud provider or a network plug-in, or by nobody.
+//! When unknown: `MemoryPressure`, `DiskPressure` or `PIDPressure` is missing, because a kubelet always reports them.
+//! `NetworkUnavailable` is optional: only some cloud providers and network plugins set it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,21 +20,21 @@ use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node, TriState};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::NodesReady,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify, Moment::Settle],
     reads: &[SourceId::Nodes, SourceId::Leases],
     reasons: &[Reason::NodeNotReady, Reason::NodeLeaseStale, Reason::NodeUnderPressure, Reason::NodeNetworkUnavailable],
     default_policy: Policy::Require,
-    doc: "other nodes Ready with a fresh Lease, no pressure, network up",
+    doc: "other nodes are Ready, with a fresh Lease, no pressure and an available network",
     check,
     options: Options { batch: Batch::UniformExcept(unhealthy_nodes), ..Options::DEFAULT },
 };
 
 const PRESSURES: [&str; 3] = ["MemoryPressure", "DiskPressure", "PIDPressure"];
 
-/// One thing that is wrong with one node.
+/// A problem on one node.
 struct Problem {
     status: Status,
     reason: Reason,
@@ -46,7 +46,7 @@ struct Problem {
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::NodesReady, input);
     let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    // Without the leases the draft is unknown, and the conditions are judged all the same.
+    // If Leases cannot be read, the draft records an unknown. The conditions are still checked.
     let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
     let Some(all) = all else { return draft.finish("") };
     let leases = leases.map(by_node);
@@ -69,17 +69,18 @@ fn check(input: &GateInput<'_>) -> Finding {
             add(input, &mut draft, problem, tolerated && !strict(node));
         }
     }
-    let which = if input.moment == Moment::Settle { "all" } else { "all other" };
-    draft.finish(format!("{which} {count} nodes are Ready, with fresh leases, no pressure and their network"))
+    let noun = if input.moment == Moment::Settle { "node" } else { "other node" };
+    let (subject, verb) = (crate::text::count(count, noun), crate::text::plural(count, "is", "are"));
+    draft.finish(format!("{subject} {verb} Ready and healthy (Lease, pressure, network)"))
 }
 
-/// Looked up once a node: a list of thousands is not walked thousands of times.
+/// Indexes Leases by node, to avoid a quadratic scan in large clusters.
 fn by_node(leases: Vec<&Lease>) -> BTreeMap<&str, &Lease> {
     let of_nodes = leases.into_iter().filter(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE);
     of_nodes.map(|lease| (lease.metadata.name.as_str(), lease)).collect()
 }
 
-/// The nodes that something is wrong with.
+/// The nodes that have at least one problem.
 fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let leases =
         required(&mut Draft::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
@@ -92,20 +93,20 @@ fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated
     let limit = input.settings.limits.max_unavailable;
     if input.moment == Moment::Verify {
         status = Status::Warn;
-        message = format!("{message}; it does not keep {} cordoned, and no other node starts", input.target);
+        message = format!("{message}; this does not keep {} cordoned, but no other run will start", input.target);
     } else if tolerated {
         status = Status::Warn;
-        message = format!("{message}; fewer than {limit} workers may fail (max_unavailable)");
+        message = format!("{message}; tolerated while fewer than {limit} workers are failing (max_unavailable)");
     } else if input.moment == Moment::Settle && was_failing(input, GateId::NodesReady, &evidence) {
         status = Status::Warn;
-        message = format!("{message}; it was so before the run");
+        message = format!("{message}; already the case before the run");
     }
     draft.add(status, reason, message, since, vec![evidence]);
 }
 
 fn problems(input: &GateInput<'_>, node: &Node, leases: Option<&BTreeMap<&str, &Lease>>) -> Vec<Problem> {
-    // A node that is not Ready has its other conditions set to Unknown by the node lifecycle controller: they would
-    // only say the same again.
+    // The node lifecycle controller sets the other conditions of an unresponsive node to Unknown. Reporting them would
+    // be redundant.
     if let Some((message, since, evidence)) = nodes::not_ready(node) {
         let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
         let message = format!("{message}{since_text}");
@@ -130,11 +131,22 @@ fn lease(input: &GateInput<'_>, lease: Option<&&Lease>, name: &str) -> Option<Pr
         Some(age) if age < 0 => (
             Status::Unknown,
             format!("{} s in the future", -age),
-            format!("the Lease of node {name} is renewed {} s in the future: its clock or ours is wrong", -age),
+            format!(
+                "the Lease of node {name} has a renewal time {} in the future; check the clocks of the node and \
+                 maint",
+                crate::text::duration(-age)
+            ),
         ),
         _ => {
             let observed = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
-            let message = format!("the Lease of node {name} was renewed {observed}, wanted within {limit} s");
+            let message = match age {
+                Some(age) => format!(
+                    "the Lease of node {name} was last renewed {} ago (limit {})",
+                    crate::text::duration(age),
+                    crate::text::duration(limit)
+                ),
+                None => format!("the Lease of node {name} is missing or was never renewed"),
+            };
             (Status::Block, observed, message)
         }
     };
@@ -143,7 +155,7 @@ fn lease(input: &GateInput<'_>, lease: Option<&&Lease>, name: &str) -> Option<Pr
     Some(Problem { status, reason: Reason::NodeLeaseStale, message, since: None, evidence })
 }
 
-/// A condition that must not be True; Unknown is unknown, and a missing one is nothing here.
+/// Checks a condition that must be False. Returns `None` if it is False or missing.
 fn condition(node: &Node, kind: &str, reason: Reason) -> Option<Problem> {
     let found = node.condition(kind)?;
     let name = &node.metadata.name;
@@ -151,7 +163,7 @@ fn condition(node: &Node, kind: &str, reason: Reason) -> Option<Problem> {
         TriState::False => return None,
         TriState::True => (Status::Block, format!("node {name} has {kind} ({})", found.reason)),
         TriState::Unknown => {
-            (Status::Unknown, format!("whether node {name} has {kind} is not known ({})", found.reason))
+            (Status::Unknown, format!("condition {kind} of node {name} is Unknown ({})", found.reason))
         }
     };
     let since = found.last_transition;
@@ -165,7 +177,7 @@ fn missing(node: &Node, kind: &str) -> Problem {
     Problem {
         status: Status::Unknown,
         reason: Reason::ObservationMalformed,
-        message: format!("node {name} has no condition {kind}, which every kubelet reports"),
+        message: format!("node {name} is missing the required {kind} condition"),
         since: None,
         evidence: Evidence::new(format!("Node {name}"), field(kind), "missing", "False"),
     }

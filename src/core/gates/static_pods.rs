@@ -1,24 +1,22 @@
 //! Gate `static-pods`: the static pods of the nodes are Ready.
 //!
-//! # Checks
-//! - Start and handover: every static pod of another node is Ready. The target's own only warn: the reboot may fix them.
+//! Checks:
+//! - Start and handover: every static pod on another node is Ready. Those on the target only warn, because the reboot
+//!   may fix them.
 //! - Verify: the target's static pods are Ready, and none that was Ready at the start is missing.
-//! - Settle and the post-check: all of them. One that was failing at the start of the run only warns.
-//! - A component that one control-plane node runs as a static pod is expected on each. The kubelet shows no pod at all
-//!   for a manifest that it cannot parse.
+//! - Settle and post-check: all static pods are Ready. One that was failing at the start of the run only warns.
+//! - A component that one control-plane node runs as a static pod is expected on all of them. The kubelet creates no
+//!   pod for a manifest that it cannot parse.
 //!
-//! # Why
-//! A node is Ready while its scheduler or controller manager crashes. Leader election hides that until the last working
-//! instance is rebooted.
+//! Why: a node stays Ready while its scheduler or controller manager crashes. Leader election hides that until the last
+//! working instance is rebooted.
 //!
-//! # Source of truth
-//! Mirror pods. Other nodes that are not Ready, ignored or under maintenance are left to `nodes-ready` and `exclusive`.
+//! Source of truth: mirror pods. Gates `nodes-ready` and `exclusive` handle other nodes that are not Ready, ignored or
+//! under maintenance.
 //!
-//! # When unknown
-//! The nodes or the pods could not be read.
+//! When unknown: the nodes or the pods cannot be read.
 //!
-//! # Runbook
-//! `runbooks/StaticPodNotReady.md`
+//! Runbook: `runbooks/StaticPodNotReady.md`
 
 #[cfg(test)]
 pub(super) mod tests;
@@ -33,7 +31,7 @@ use crate::api::names::ANNOTATION_OWNER;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{Listed, Node, Pod};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::StaticPods,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -119,9 +117,9 @@ fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, p
     let evidence = Evidence::new(format!("Pod {pod}"), "status.conditions[Ready]", "not True", "True");
     let exemption = match input.moment {
         Moment::Verify | Moment::Settle => {
-            was_failing(input, GateId::StaticPods, &evidence).then_some("it was failing before the run")
+            was_failing(input, GateId::StaticPods, &evidence).then_some("already the case before the run")
         }
-        _ => (node == input.target).then_some("it runs on the node to be maintained"),
+        _ => (node == input.target).then_some("it runs on the target node"),
     };
     match exemption {
         Some(exemption) => draft.warn(Reason::StaticPodNotReady, format!("{message}; {exemption}"), evidence),
@@ -129,14 +127,14 @@ fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, p
     }
 }
 
-/// The workers whose finding may differ from that of the others.
+/// The workers whose finding may differ from the rest.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let failing = input.facts.static_pods.good().filter_map(|pod| pod.0.as_deref()).filter(|pod| !pod.is_ready());
     let skipped = input.facts.nodes.good().filter(|node| is_skipped(input, node));
     failing.map(node_of).chain(skipped.map(|node| node.metadata.name.as_str())).collect()
 }
 
-/// `namespace/name` of the node's Ready static pods, for the record.
+/// The node's Ready static pods as `namespace/name`, to be stored in the Maintenance status.
 pub(crate) fn ready_static_pods(pods: &Listed<Pod>, node: &str) -> Vec<String> {
     let ready = pods.good().filter(|pod| pod.mirror && pod.is_ready() && node_of(pod) == node);
     ready.map(|pod| pod.metadata.full_name()).collect()

@@ -1,9 +1,12 @@
-//! Gate `target`: the node itself: Ready, not cordoned by someone else, still ours at hand-over.
+//! Gate `target`: checks the target node itself.
 //!
-//! A cordon is ours if the owner annotation is there *and* `managedFields` name our field manager for
-//! `spec.unschedulable`: an annotation alone can be left over from a run whose cordon somebody lifted and set anew,
-//! and everybody who judged cordons by one mark got it wrong in one direction (kured#63, k8s-driver-manager#212).
-//! After the return only the boot ID proves a reboot: a short one never leaves Ready.
+//! Checks: at the start, the node is Ready and has no other cordon. Until hand-over, it stays cordoned for this run. At
+//! verify, it is Ready with a fresh Lease and, after a reboot, a new boot ID.
+//!
+//! Source of truth: a cordon belongs to maint only if the owner annotation is present and `managedFields` names maint
+//! as the manager of `spec.unschedulable`. The annotation alone survives an uncordon followed by a new cordon, so one
+//! marker is not enough (kured#63, k8s-driver-manager#212). Only the boot ID shows a reboot, because a node can stay
+//! Ready during a short one.
 
 use super::support::nodes;
 use super::support::reading::{deletion_taint, document, node_exists, required};
@@ -12,7 +15,7 @@ use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{Lease, Node};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Target,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify],
@@ -26,12 +29,12 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::NodeAddressChanged,
     ],
     default_policy: Policy::Require,
-    doc: "the node itself: Ready, not cordoned by someone else, still ours at hand-over",
+    doc: "the target node is Ready, has no other cordon, and is still cordoned for this run at hand-over",
     check,
     options: Options::DEFAULT,
 };
 
-/// Names of existing nodes shown where the wanted one does not exist.
+/// Maximum number of node names to list when the target does not exist.
 const SHOWN_NODES: usize = 10;
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -41,7 +44,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         return draft.finish("");
     };
     let Some(node) = all.iter().find(|node| node.metadata.name == name) else {
-        // A node that is there and cannot be understood is an unknown of the draft already.
+        // A node that exists but is malformed is already recorded as an unknown.
         if !node_exists(input, name) {
             not_found(&mut draft, name, &all);
         }
@@ -51,7 +54,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         Moment::Start => {
             check_ready(&mut draft, node);
             check_cordon_at_start(input, &mut draft, node);
-            draft.finish(format!("node {name} is Ready, and nobody else has cordoned it"))
+            draft.finish(format!("node {name} is Ready and has no other cordon"))
         }
         Moment::Cordoned | Moment::Handover => {
             check_cordon_owned(input, &mut draft, node);
@@ -66,7 +69,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             let boot = if input.scope.reboots { ", with a new boot ID" } else { "" };
             check_rebooted(input, &mut draft, node);
             check_addresses(input, &mut draft, node);
-            draft.finish(format!("node {name} is Ready and its kubelet reports{boot}"))
+            draft.finish(format!("node {name} is Ready and its kubelet is reporting{boot}"))
         }
     }
 }
@@ -79,7 +82,7 @@ fn not_found(draft: &mut Draft<'_>, name: &str, all: &[&Node]) {
     known.truncate(SHOWN_NODES);
     draft.block(
         Reason::TargetNotFound,
-        format!("there is no node {name}; there are: {}{more}", known.join(", ")),
+        format!("node {name} not found; known nodes: {}{more}", known.join(", ")),
         Evidence::new(format!("Node {name}"), "metadata.name", "not found", "an existing node"),
     );
 }
@@ -91,7 +94,7 @@ fn check_ready(draft: &mut Draft<'_>, node: &Node) {
     }
 }
 
-/// Reads the owner annotation; an unreadable one is an unknown, since it may be ours.
+/// Reads the owner annotation. An invalid one is an unknown, because it may belong to this run.
 fn owner(draft: &mut Draft<'_>, node: &Node) -> Option<Owner> {
     let text = node.metadata.annotations.get(ANNOTATION_OWNER)?;
     document(draft, &format!("Node {}", node.metadata.name), &owner_field(), text)
@@ -106,7 +109,7 @@ fn is_cordoned_by_maint(node: &Node) -> bool {
 }
 
 fn manager(node: &Node) -> String {
-    node.unschedulable_manager.as_ref().map_or_else(|| "nobody that managedFields name".to_owned(), Clone::clone)
+    node.unschedulable_manager.as_ref().map_or_else(|| "an unknown field manager".to_owned(), Clone::clone)
 }
 
 fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
@@ -119,26 +122,24 @@ fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &No
     } else if !node.is_cordoned() {
         return;
     } else if !node.unschedulable {
-        let message = format!("node {name} is cordoned by taint {} only", Node::UNSCHEDULABLE_TAINT);
+        let message = format!("node {name} is cordoned only by taint {}", Node::UNSCHEDULABLE_TAINT);
         (message, Evidence::new(&object, "spec.taints", Node::UNSCHEDULABLE_TAINT, "not cordoned"))
     } else {
         let set_by = manager(node);
         let message = match &owner {
-            None => format!("node {name} is cordoned, and not by maint (set by {set_by})"),
+            None => format!("node {name} was cordoned outside a maint run (set by {set_by})"),
             Some(_) if !is_cordoned_by_maint(node) => {
-                format!(
-                    "node {name} is cordoned by someone else: it has our owner annotation, but the cordon was set by {set_by}"
-                )
+                format!("node {name} has maint's owner annotation, but its cordon was set by {set_by}")
             }
             Some(owner) if input.run.is_some_and(|run| run.maintenance_uid == owner.maintenance) => return,
-            Some(owner) => format!("node {name} is cordoned by another run of maint (uid {})", owner.maintenance),
+            Some(owner) => format!("node {name} is cordoned by another maint run (uid {})", owner.maintenance),
         };
         (message, Evidence::new(&object, "spec.unschedulable", format!("true, set by {set_by}"), "not cordoned"))
     };
     match input.trigger {
         Trigger::Unattended => draft.block(Reason::TargetCordonedByOther, message, evidence),
         Trigger::Manual => {
-            let message = format!("{message}; a manual run goes on, and leaves this cordon where it is");
+            let message = format!("{message}; a manual run continues and leaves this cordon in place");
             draft.warn(Reason::TargetCordonedByOther, message, evidence);
         }
     }
@@ -153,7 +154,7 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
     let name = &node.metadata.name;
     let object = format!("Node {name}");
     let (message, evidence) = if !node.unschedulable {
-        let message = format!("somebody uncordoned node {name} while this run was at work");
+        let message = format!("node {name} was uncordoned during this run");
         (message, Evidence::new(&object, "spec.unschedulable", "false", "true"))
     } else if owner.as_ref().is_none_or(|owner| owner.maintenance != run.maintenance_uid) {
         let observed = owner.map_or_else(|| "missing".to_owned(), |owner| format!("uid {}", owner.maintenance));
@@ -161,9 +162,10 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
             format!("node {name} is cordoned, but no longer for this run: the owner annotation is {observed}");
         (message, Evidence::new(&object, owner_field(), observed, format!("uid {}", run.maintenance_uid)))
     } else if !run.was_unschedulable && !is_cordoned_by_maint(node) {
-        // Someone lifted our cordon and set his own: the annotation stayed. Pods may have come back in between.
+        // The node was uncordoned and cordoned again, which keeps the annotation. Pods may have been scheduled in
+        // between.
         let set_by = manager(node);
-        let message = format!("the cordon of node {name} is no longer ours: it was set anew by {set_by}");
+        let message = format!("maint's cordon on node {name} was removed and set again by {set_by}");
         (message, Evidence::new(&object, "managedFields of spec.unschedulable", set_by, FIELD_MANAGER))
     } else {
         return;
@@ -180,16 +182,29 @@ fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, leases: &[&Lease]) 
         Some(age) if age.abs() <= limit => {}
         Some(age) if age < 0 => draft.unknown(
             Reason::TargetNotReady,
-            format!("the Lease of node {name} is renewed {} s in the future: its clock or ours is wrong", -age),
-            Evidence::new(object, "spec.renewTime", format!("{age} s ago"), format!("<= {limit} s ago")),
+            format!(
+                "the Lease of node {name} has a renewal time {} in the future; check the clocks of the node and \
+                 maint",
+                crate::text::duration(-age)
+            ),
+            Evidence::new(object, "spec.renewTime", format!("{} s in the future", -age), format!("<= {limit} s ago")),
         ),
         _ => {
             let observed = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
             draft.block(
                 Reason::TargetNotReady,
-                format!(
-                    "the kubelet of node {name} does not report: its Lease was renewed {observed}, wanted within {limit} s"
-                ),
+                match age {
+                    Some(age) => format!(
+                        "the kubelet on node {name} is not reporting: its Lease was last renewed {} ago (limit {})",
+                        crate::text::duration(age),
+                        crate::text::duration(limit)
+                    ),
+                    None => {
+                        format!(
+                            "the kubelet on node {name} is not reporting: its Lease is missing or was never renewed"
+                        )
+                    }
+                },
                 Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago")),
             );
         }
@@ -207,22 +222,22 @@ fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let Some(before) = run.boot_id_before.as_deref().filter(|before| !before.is_empty()) else {
         draft.unknown(
             Reason::NodeDidNotReboot,
-            format!("whether node {name} rebooted is not known: the boot ID before the act was not recorded"),
-            evidence(&node.boot_id, "another one than before the act"),
+            format!("cannot verify that node {name} rebooted: the previous boot ID was not recorded"),
+            evidence(&node.boot_id, "a new boot ID"),
         );
         return;
     };
     if node.boot_id.is_empty() {
-        let message = format!("whether node {name} rebooted is not known: its boot ID is empty");
-        draft.unknown(Reason::NodeDidNotReboot, message, evidence("", &format!("another one than {before}")));
+        let message = format!("cannot verify that node {name} rebooted: its boot ID is empty");
+        draft.unknown(Reason::NodeDidNotReboot, message, evidence("", &format!("a boot ID other than {before}")));
     } else if node.boot_id == before {
         let message = format!("node {name} did not reboot: its boot ID is still {before}");
-        draft.block(Reason::NodeDidNotReboot, message, evidence(before, &format!("another one than {before}")));
+        draft.block(Reason::NodeDidNotReboot, message, evidence(before, &format!("a boot ID other than {before}")));
     }
 }
 
-/// A lost address explains a tunnel or a member that does not come back (k3s#519, k3s#1170). Alone it only warns: where
-/// addresses are leased it is no fault, and what it breaks is found by the other gates.
+/// A changed address can explain why a tunnel or an etcd member does not recover (k3s#519, k3s#1170). It only warns,
+/// because leased addresses change legitimately and other gates detect any resulting failure.
 fn check_addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let Some(run) = input.run else { return };
     let now = node.addresses();
@@ -236,13 +251,13 @@ fn check_addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     draft.warn(Reason::NodeAddressChanged, message, evidence);
 }
 
-/// The run; these moments have no meaning without one.
+/// Returns the run, or records an unknown if there is none.
 fn require_run<'a>(input: &GateInput<'a>, draft: &mut Draft<'_>) -> Option<&'a RunContext> {
     if input.run.is_none() {
         draft.unknown(
             Reason::ObservationFailed,
-            format!("moment {} was asked without the run that it belongs to", input.moment),
-            Evidence::new("Maintenance", "the run", "none", "the record of this run"),
+            format!("cannot evaluate moment {} without a run", input.moment),
+            Evidence::new("Maintenance", "the run", "none", "the Maintenance of this run"),
         );
     }
     input.run

@@ -1,4 +1,4 @@
-//! Builders for the tables of the gates: a healthy cluster of three nodes that each row bends in one place.
+//! Fixtures for the gate tests: a healthy three-node cluster that each test case changes in one place.
 
 mod corrupt;
 pub(crate) mod longhorn;
@@ -24,49 +24,49 @@ use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone
 use crate::facts::{Alert, Facts, Item, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 
-/// Everything that a gate is given, owned, so that a row can change any of it.
+/// An owned gate input, so that a test can change any part of it.
 pub(crate) struct Case {
-    /// What is known.
+    /// The observed facts.
     pub facts: Facts,
     /// The settings.
     pub settings: Settings,
-    /// The node to be maintained: `worker2` of `worker1` to `worker3`.
+    /// The target node. Defaults to `worker2`.
     pub target: String,
-    /// Why.
+    /// The scope of the maintenance.
     pub scope: Scope,
-    /// What follows for pods.
+    /// How pods on the target are handled.
     pub strategy: Strategy,
-    /// When in the run.
+    /// The moment of the run.
     pub moment: Moment,
-    /// Who asks.
+    /// What triggered the run.
     pub trigger: Trigger,
     /// The run, if any.
     pub run: Option<RunContext>,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// 2026-11-30T01:00:00Z: now in every table.
+/// The current time in all gate tests: 2026-11-30T01:00:00Z.
 pub(crate) fn now() -> Timestamp {
     Timestamp::from_second(1_796_000_400).expect("a time")
 }
 
-/// RFC 3339 text of some seconds before now.
+/// The time `seconds` before [`now`], in RFC 3339 format.
 pub(crate) fn ago(seconds: i64) -> String {
     (now() - SignedDuration::from_secs(seconds)).to_string()
 }
 
-/// A list that was read just now.
+/// A list observed at [`now`].
 pub(crate) fn known<S: Source>(documents: &[Value]) -> Listed<S> {
     Observation::Known { value: documents.iter().map(S::item).collect(), at: now() }
 }
 
-/// The alerts of an Alertmanager's list that was read just now.
+/// A list of Alertmanager alerts observed at [`now`].
 pub(crate) fn alerts(documents: &[Value]) -> Listed<Alert> {
     Observation::Known { value: documents.iter().map(Alert::item).collect(), at: now() }
 }
 
-/// A list whose objects must decode: a typo in a table is no malformed item.
+/// Like [`known`], but panics on a malformed object, to catch typos in fixtures.
 pub(crate) fn good<S: Source>(documents: &[Value]) -> Listed<S> {
     let listed = known::<S>(documents);
     if let Observation::Known { value, .. } = &listed {
@@ -154,7 +154,7 @@ impl Default for Case {
 }
 
 impl Case {
-    /// The input of a gate.
+    /// Borrows the case as a gate input.
     pub fn input(&self) -> GateInput<'_> {
         GateInput {
             facts: &self.facts,
@@ -169,21 +169,23 @@ impl Case {
         }
     }
 
-    /// Asks one gate, and checks what holds for every answer: only declared reasons, never a stop without evidence.
+    /// Evaluates one gate and asserts the invariants of every finding: the reason is declared, a block has evidence,
+    /// and the message has no trailing period.
     pub fn evaluate(&self, gate: &GateSpec) -> Finding {
         let finding = (gate.check)(&self.input());
         assert_eq!(finding.gate, gate.id);
         let declared = gate.reasons.contains(&finding.reason) || super::COMMON_REASONS.contains(&finding.reason);
-        assert!(declared, "{} gives {}, which it does not declare", gate.id, finding.reason);
+        assert!(declared, "{} returned undeclared reason {}", gate.id, finding.reason);
         if finding.status == Status::Block {
             assert!(!finding.evidence.is_empty(), "{} blocks without evidence: {}", gate.id, finding.message);
         }
-        assert!(!finding.message.ends_with('.'), "no full stop: {}", finding.message);
+        assert!(!finding.message.ends_with('.'), "message ends with a period: {}", finding.message);
         finding
     }
 }
 
-/// A whole healthy cluster as the documents of every source, and what can happen to them. A built-in kind without documents is an empty list, any other is absent.
+/// A cluster as the documents of each source. A built-in kind without documents is an empty list. Any other kind
+/// without documents is absent.
 #[derive(Clone)]
 pub(crate) struct World(pub BTreeMap<SourceId, Vec<Value>>);
 
@@ -198,7 +200,7 @@ impl ListSource for World {
 }
 
 impl World {
-    /// Three Ready servers, two CoreDNS pods on `worker1` and `worker3`, an autoscaler that scales, no Longhorn.
+    /// Three Ready control-plane nodes, CoreDNS pods on `worker1` and `worker3`, a working autoscaler and no Longhorn.
     pub(crate) fn healthy() -> Self {
         let mut leases: Vec<Value> = NODES.iter().map(|name| node_lease(name, 5)).collect();
         leases.push(controller_manager_lease(5));
@@ -221,25 +223,25 @@ impl World {
         ]))
     }
 
-    /// kured on every node, gated by us, nothing locked.
+    /// Adds kured on every node, gated by maint, with its lock free.
     pub(crate) fn with_kured(mut self) -> Self {
         *self.of(SourceId::DaemonSets) = vec![kured_daemon_set()];
         *self.of(SourceId::KuredPods) = NODES.iter().map(|name| kured_pod(name)).collect();
         self
     }
 
-    /// The documents of a source, to be changed.
+    /// Mutable access to the documents of a source.
     pub(crate) fn of(&mut self, source: SourceId) -> &mut Vec<Value> {
         self.0.entry(source).or_default()
     }
 
-    /// A document by its name, to be changed.
+    /// Mutable access to the document with this name.
     pub(crate) fn named(&mut self, source: SourceId, name: &str) -> &mut Value {
         let found = self.of(source).iter_mut().find(|document| document["metadata"]["name"] == name);
         found.unwrap_or_else(|| panic!("no {source} named {name}"))
     }
 
-    /// A case over these documents, with three Ready API servers and a green matrix.
+    /// Builds a case from these documents, with three Ready API servers and a healthy matrix.
     pub(crate) fn case(&mut self) -> Case {
         let mut case = Case::default();
         case.facts.fill(self);
@@ -253,12 +255,12 @@ impl World {
 }
 
 impl Case {
-    /// Every source of the cluster is read and healthy; Longhorn is not installed.
+    /// A case in which every source is known and healthy. Longhorn is not installed.
     pub(crate) fn healthy() -> Self {
         World::healthy().case()
     }
 
-    /// The run that asks, where the moment has one; the node came back 90 s ago.
+    /// Adds a run whose node returned 90 seconds ago.
     pub(crate) fn with_run(mut self) -> Self {
         self.run = Some(RunContext {
             maintenance_uid: "uid-run".to_owned(),
@@ -271,7 +273,7 @@ impl Case {
     }
 }
 
-/// The container of kured 1.23.0 as its manifest has it, asking us.
+/// The container from the kured 1.23.0 manifest, configured to query maint.
 pub(crate) fn kured_container() -> Value {
     json!({
         "name": "kured", "image": "ghcr.io/kubereboot/kured:1.23.0",
@@ -285,7 +287,7 @@ pub(crate) fn kured_container() -> Value {
     })
 }
 
-/// kured's DaemonSet, rolled out, nothing locked.
+/// kured's DaemonSet, rolled out, with its lock free.
 pub(crate) fn kured_daemon_set() -> Value {
     json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet",
@@ -303,7 +305,7 @@ pub(crate) fn kured_daemon_set() -> Value {
     })
 }
 
-/// The Ready kured of a node.
+/// The Ready kured pod of a node.
 pub(crate) fn kured_pod(node: &str) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Pod",
@@ -382,7 +384,7 @@ pub(crate) fn dns_deployment(replicas: i64) -> Value {
     })
 }
 
-/// A quiet autoscaler of Deployment `coredns`, at its minimum of two.
+/// An idle autoscaler for Deployment `coredns`, at its minimum of two replicas.
 pub(crate) fn dns_autoscaler() -> Value {
     json!({
         "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
@@ -410,7 +412,7 @@ pub(crate) fn controller_manager_lease(seconds: i64) -> Value {
     })
 }
 
-/// The API servers of `worker1`, `worker2` ... with these answers, asked just now.
+/// API servers `worker1`, `worker2` and so on with the given readiness, observed at [`now`].
 pub(crate) fn api_servers(states: &[Readiness]) -> Observation<Vec<ApiServer>> {
     let server = |(readiness, number): (&Readiness, usize)| ApiServer {
         name: format!("worker{number}"),
@@ -421,7 +423,7 @@ pub(crate) fn api_servers(states: &[Readiness]) -> Observation<Vec<ApiServer>> {
     Observation::Known { value: states.iter().zip(1..).map(server).collect(), at: now() }
 }
 
-/// Nine green cells.
+/// A matrix with nine reachable paths.
 pub(crate) fn healthy_matrix() -> Matrix {
     let paths = NODES.iter().flat_map(|server| NODES.iter().map(move |node| (*server, *node)));
     let cells = paths.map(|(server, node)| Cell {

@@ -1,27 +1,20 @@
-//! Gate `upgrades`: nobody upgrades nodes or installs charts meanwhile.
+//! Gate `upgrades`: no node upgrade or chart installation is in progress. Applies to all scopes.
 //!
-//! # Checks
-//! Start and handover, the same: no plan of system-upgrade-controller has a node at work (`status.applying`), no Job of
-//! it runs, whatever the plan says, and no Job of helm-controller (k3s, RKE2) installs, upgrades or deletes a chart. A
-//! plan that is not complete and has no node at work only warns: it may begin when its window opens.
+//! Checks: at start and handover, no system-upgrade-controller Plan is applying to a node (`status.applying`), none of
+//! that controller's Jobs is running, and no helm-controller Job (k3s, RKE2) is installing, upgrading or deleting a
+//! chart. An incomplete Plan that is not applying only warns, because it may start when its window opens.
 //!
-//! # Why
-//! The upgrade controller cordons, drains and restarts nodes by its own order and takes the cordon off at its end, ours
-//! included (rancher#26076, terraform-hcloud-kube-hetzner#741); a chart that is being installed moves what other gates
-//! have just judged.
+//! Why: system-upgrade-controller cordons, drains and restarts nodes in its own order. It then removes the cordon, even
+//! one that maint set (rancher#26076, terraform-hcloud-kube-hetzner#741). A chart installation changes what other gates
+//! have just checked.
 //!
-//! # Source of truth
-//! `upgrade.cattle.io/v1` Plans; `batch/v1` Jobs: the labels `upgrade.cattle.io/plan`, `/node` and `/controller`, and
-//! `helmcharts.helm.cattle.io/chart` or a name that begins with `helm-install-` or `helm-delete-`.
+//! Source of truth: `upgrade.cattle.io/v1` Plans and `batch/v1` Jobs. Upgrade Jobs have `upgrade.cattle.io/*` labels.
+//! Helm Jobs have the label `helmcharts.helm.cattle.io/chart` or a name that starts with `helm-install-` or
+//! `helm-delete-`.
 //!
-//! # Blocks which scopes
-//! All.
+//! When unknown: a list cannot be read, an object is malformed, or a Plan has no status yet.
 //!
-//! # When unknown
-//! A list that could not be read, an object that was not understood, a plan that its controller has not looked at yet.
-//!
-//! # Runbook
-//! `runbooks/Upgrade*.md`, `runbooks/HelmJobRunning.md`
+//! Runbooks: `runbooks/Upgrade*.md`, `runbooks/HelmJobRunning.md`
 
 #[cfg(test)]
 mod tests;
@@ -33,14 +26,14 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Upgrades,
     moments: &[Moment::Start, Moment::Handover],
     reads: &[SourceId::UpgradePlans, SourceId::Jobs],
     reasons: &[Reason::UpgradeApplying, Reason::UpgradePending, Reason::HelmJobRunning],
     default_policy: Policy::Require,
-    doc: "no plan of system-upgrade-controller at work on a node, no chart being installed",
+    doc: "no system-upgrade-controller plan is upgrading a node and no chart is being installed",
     check,
     options: Options { batch: Batch::Uniform, ..Options::DEFAULT },
 };
@@ -53,10 +46,10 @@ fn check(input: &GateInput<'_>) -> Finding {
             installed = true;
             plans
         }
-        // Where they could not be read the draft holds the unknown, and the Jobs are told all the same.
+        // If Plans are unreadable, the draft records an unknown. Jobs are still checked.
         Read::Unreadable | Read::Absent => Vec::new(),
         Read::NotQueried if may_be_a_dump(input) => {
-            return draft.not_applicable(Reason::NotAsked, "this input holds no upgrade plans");
+            return draft.not_applicable(Reason::NotAsked, "the input does not include upgrade plans");
         }
         Read::NotQueried => not_queried(&mut draft, SourceId::UpgradePlans).unwrap_or_default(),
     };
@@ -72,14 +65,14 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     }
     if !installed {
-        let message = "neither system-upgrade-controller nor helm-controller is at home here";
+        let message = "neither system-upgrade-controller nor helm-controller was found";
         return draft.not_applicable(Reason::NotInstalled, message);
     }
-    let plans = match plans.len() {
-        0 => "no upgrade plan".to_owned(),
-        count => format!("none of {count} upgrade plans"),
+    let checked = match plans.len() {
+        0 => String::new(),
+        count => format!(" ({} checked)", crate::text::count(count, "plan")),
     };
-    draft.finish(format!("{plans} is at work, no chart is being installed"))
+    draft.finish(format!("no upgrade or chart installation is in progress{checked}"))
 }
 
 fn check_plan(draft: &mut Draft<'_>, plan: &Plan) {
@@ -88,7 +81,7 @@ fn check_plan(draft: &mut Draft<'_>, plan: &Plan) {
     let since = complete.and_then(|complete| complete.last_transition);
     if !plan.applying.is_empty() {
         let nodes = plan.applying.join(", ");
-        let message = format!("upgrade plan {name} is at work on {nodes}{}", format_cause(complete));
+        let message = format!("upgrade plan {name} is upgrading {nodes}{}", format_cause(complete));
         let evidence = Evidence::new(object, "status.applying", nodes, "no node");
         draft.add(Status::Block, Reason::UpgradeApplying, message, since, vec![evidence]);
     } else if plan.is_pending() {
@@ -100,7 +93,7 @@ fn check_plan(draft: &mut Draft<'_>, plan: &Plan) {
     }
 }
 
-/// Why it is not complete: a Job that failed, a window that is closed.
+/// Formats why the Plan is incomplete, such as a failed Job or a closed window.
 fn format_cause(complete: Option<&Condition>) -> String {
     match complete {
         Some(complete) if !complete.message.is_empty() => format!(" ({})", complete.message),
@@ -127,24 +120,24 @@ fn check_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
         let is_owner = |one: &&&Plan| one.metadata.name == plan && one.metadata.namespace == job.metadata.namespace;
         let owner = plans.iter().find(is_owner);
         if owner.is_some_and(|plan| plan.applying.iter().any(|applying| applying == node)) {
-            // The plan has said it.
+            // Already reported for the Plan.
             return;
         }
-        (Reason::UpgradeApplying, format!("Job {name} of upgrade plan {plan} is at work on {node}"))
+        (Reason::UpgradeApplying, format!("Job {name} of upgrade plan {plan} is upgrading {node}"))
     } else {
         let chart = label(LABEL_CHART).unwrap_or_else(|| chart_of(&job.metadata.name));
-        (Reason::HelmJobRunning, format!("Job {name} is at work on chart {chart}"))
+        (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}"))
     };
     draft.add(Status::Block, reason, message, job.started, vec![evidence]);
 }
 
-/// Group of the labels that system-upgrade-controller gives its Jobs.
+/// Prefix of the labels that system-upgrade-controller sets on its Jobs.
 const UPGRADE_LABELS: &str = "upgrade.cattle.io/";
 const LABEL_PLAN: &str = "upgrade.cattle.io/plan";
 const LABEL_NODE: &str = "upgrade.cattle.io/node";
-/// The label that helm-controller gives its Jobs.
+/// The label that helm-controller sets on its Jobs.
 const LABEL_CHART: &str = "helmcharts.helm.cattle.io/chart";
-/// How helm-controller names its Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
+/// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
 const HELM_NAMES: [&str; 2] = ["helm-install-", "helm-delete-"];
 
 fn is_upgrade(job: &Job) -> bool {

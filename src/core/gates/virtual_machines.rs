@@ -1,30 +1,23 @@
-//! Gate `virtual-machines`: virtual machines of KubeVirt on the node can move, or may stop.
+//! Gate `virtual-machines`: the KubeVirt virtual machines on the target can migrate or are allowed to stop. Applies
+//! only to scopes with strategy drain.
 //!
-//! # Checks
-//! | moment | what it asks of each virtual machine on the target |
-//! |---|---|
-//! | start | none is being moved, starting or ending; one that may only leave running (`evictionStrategy: LiveMigrate`) can be migrated, and another Ready, schedulable node takes virtual machines. One that the drain stops (`None`, or `LiveMigrateIfPossible` and it cannot) warns, and one that something else must move (`External`) too |
-//! | handover | none is left there, and none is on its way there |
+//! Checks:
+//! - Start: no virtual machine on the target is migrating, starting or terminating. One with `evictionStrategy:
+//!   LiveMigrate` must be migratable, and another Ready, schedulable node must accept virtual machines. One that the
+//!   drain would stop (`None`, or `LiveMigrateIfPossible` and not migratable) warns, as does one with `External`.
+//! - Handover: no virtual machine is on the target or migrating to it.
 //!
-//! With strategy cordon-only nothing is evicted, and it does not apply.
+//! Why: KubeVirt rejects the eviction of a virtual machine during its migration, and indefinitely if it must migrate
+//! but cannot (kubevirt#11286, kubevirt#11532). The drain would hang until its deadline.
 //!
-//! # Why
-//! KubeVirt refuses the eviction of a machine that it moves, and for ever that of one that it should move and cannot
-//! (kubevirt PR#11286, PR#11532): the drain would hang until its deadline.
+//! Source of truth: `kubevirt.io/v1` VirtualMachineInstances and VirtualMachineInstanceMigrations, the KubeVirt object
+//! for the default eviction strategy, and the Node label `kubevirt.io/schedulable`. Node selectors and capacity are not
+//! checked.
 //!
-//! # Source of truth
-//! `kubevirt.io/v1` virtualmachineinstances, virtualmachineinstancemigrations, and kubevirts for the cluster's own
-//! eviction strategy; core Nodes with their label `kubevirt.io/schedulable`. Not asked: node selectors and room.
+//! When unknown: a list cannot be read, an object is malformed, an eviction strategy is unrecognized, or a virtual
+//! machine needs the default strategy and KubeVirt's configuration is unavailable.
 //!
-//! # Blocks which scopes
-//! Those with strategy drain.
-//!
-//! # When unknown
-//! A list that could not be read, an object that was not understood, an eviction strategy that this version does not
-//! know, a machine without one of its own where KubeVirt's configuration is not known.
-//!
-//! # Runbook
-//! `runbooks/VirtualMachine*.md`
+//! Runbooks: `runbooks/VirtualMachine*.md`
 
 #[cfg(test)]
 mod tests;
@@ -34,7 +27,7 @@ use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::kubevirt::{Instance, Migration};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::VirtualMachines,
     moments: &[Moment::Start, Moment::Handover],
@@ -53,23 +46,25 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::VirtualMachineMovedByOthers,
     ],
     default_policy: Policy::Require,
-    doc: "virtual machines (KubeVirt) on the node can move, or may stop",
+    doc: "KubeVirt virtual machines on the node can migrate or are allowed to stop",
     check,
     options: Options::DEFAULT,
 };
 
-/// Label by which KubeVirt says that a node takes virtual machines.
+/// The label that KubeVirt sets on nodes that accept virtual machines.
 const LABEL_SCHEDULABLE: &str = "kubevirt.io/schedulable";
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::VirtualMachines, input);
     if input.strategy == Strategy::CordonOnly {
-        return draft.not_applicable(Reason::Passed, "cordon-only evicts no pod, so every virtual machine stays");
+        return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so virtual machines are not moved");
     }
     let instances = match draft.read(SourceId::VirtualMachineInstances, &input.facts.virtual_machine_instances) {
         Read::Known(instances) => instances,
         Read::Unreadable => return draft.finish(""),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no virtual machines"),
+        Read::NotQueried => {
+            return draft.not_applicable(Reason::NotAsked, "the input does not include virtual machines");
+        }
         Read::Absent => {
             let message = "KubeVirt is not installed (no virtualmachineinstances.kubevirt.io)";
             return draft.not_applicable(Reason::NotInstalled, message);
@@ -93,16 +88,15 @@ fn check(input: &GateInput<'_>) -> Finding {
             checker.check(&mut draft, instance);
         }
     }
-    draft.finish(format!("all {count} virtual machines on {target} can move"))
+    draft.finish(format!("{} on {target} can migrate", crate::text::count(count, "virtual machine")))
 }
 
-/// On the target. One that runs, and does not tell where, may be there.
+/// Whether the instance is on the target. A scheduled instance without a node name is assumed to be.
 fn is_on_target(input: &GateInput<'_>, instance: &Instance) -> bool {
     let is_pending = matches!(instance.phase.as_str(), "" | "Pending" | "Scheduling");
     instance.node == input.target || (instance.node.is_empty() && !is_pending)
 }
 
-/// On its way to the target.
 fn is_migrating_to_target(input: &GateInput<'_>, instance: &Instance) -> bool {
     instance.migration.as_ref().is_some_and(|migration| !migration.finished && migration.target_node == input.target)
 }
@@ -118,19 +112,20 @@ fn report_remaining(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Ins
         let evidence = Evidence::new(object(instance), "status.nodeName", target, "another node, or none");
         draft.block(Reason::VirtualMachineOnTarget, message, evidence);
     } else {
-        let message = format!("virtual machine {name} is being moved to {target}");
+        let message = format!("virtual machine {name} is migrating to {target}");
         let evidence = Evidence::new(object(instance), "status.migrationState.targetNode", target, "another node");
         draft.block(Reason::VirtualMachineMigrating, message, evidence);
     }
 }
 
-/// What the machines on the target are judged by.
+/// Checks the virtual machines on the target at the start.
 struct EvictionChecker<'a> {
     input: &'a GateInput<'a>,
     migrations: Vec<&'a Migration>,
-    /// The cluster's own eviction strategy; none where it is not known: the draft holds the unknown, if one asks.
+    /// The cluster's default eviction strategy. `None` if no instance needs it, or if it is unknown, which the draft
+    /// records.
     default_strategy: Option<&'a str>,
-    /// Whether another node could take a machine.
+    /// Whether another node can accept a virtual machine.
     has_destination: bool,
 }
 
@@ -162,7 +157,7 @@ impl<'a> EvictionChecker<'a> {
         }
     }
 
-    /// Whether it is being moved, or is to be.
+    /// Blocks and returns true if a migration is pending or in progress.
     fn report_migration(&self, draft: &mut Draft<'_>, instance: &Instance) -> bool {
         let (name, metadata) = (instance.metadata.full_name(), &instance.metadata);
         let request = self.migrations.iter().find(|one| {
@@ -181,14 +176,16 @@ impl<'a> EvictionChecker<'a> {
             }
             (None, None) => return false,
         };
-        let message =
-            format!("virtual machine {name} is being moved ({value}): KubeVirt refuses its eviction meanwhile");
-        let evidence = vec![Evidence::new(object, field, value, "over")];
+        let message = format!(
+            "virtual machine {name} is migrating ({value}); KubeVirt rejects its eviction until the \
+                 migration ends"
+        );
+        let evidence = vec![Evidence::new(object, field, value, "finished")];
         draft.add(Status::Block, Reason::VirtualMachineMigrating, message, since, evidence);
         true
     }
 
-    /// What an eviction would do to it.
+    /// Checks what an eviction would do to the instance.
     fn check_eviction(&self, draft: &mut Draft<'_>, instance: &Instance) {
         let (name, target) = (instance.metadata.full_name(), self.input.target);
         let Some(strategy) = instance.eviction_strategy.as_deref().or(self.default_strategy) else { return };
@@ -199,30 +196,32 @@ impl<'a> EvictionChecker<'a> {
             "LiveMigrate" if !instance.can_migrate() => {
                 let migratable = format_migratable(instance);
                 let message = format!(
-                    "virtual machine {name} cannot leave {target}: it may only leave running (evictionStrategy is \
-                     {strategy}), and LiveMigratable is {migratable}"
+                    "virtual machine {name} cannot leave {target}: evictionStrategy is {strategy}, but \
+                     LiveMigratable is {migratable}"
                 );
                 let evidence = Evidence::new(object(instance), "status.conditions[LiveMigratable]", migratable, "True");
                 draft.block(Reason::VirtualMachineCannotMove, message, evidence);
             }
             "LiveMigrate" | "LiveMigrateIfPossible" if !self.has_destination => {
                 let message = format!(
-                    "virtual machine {name} cannot leave {target}: no other Ready, schedulable node takes virtual machines"
+                    "virtual machine {name} cannot leave {target}: no other Ready, schedulable node accepts \
+                     virtual machines"
                 );
-                let expected = format!("another Ready, schedulable node labelled {LABEL_SCHEDULABLE}=true");
+                let expected = format!("another Ready, schedulable node labeled {LABEL_SCHEDULABLE}=true");
                 let evidence = Evidence::new(object(instance), "status.nodeName", target, expected);
                 draft.block(Reason::VirtualMachineCannotMove, message, evidence);
             }
             "LiveMigrate" | "LiveMigrateIfPossible" => {}
             "External" => {
-                let message =
-                    format!("virtual machine {name} leaves {target} only when something else moves it (External)");
+                let message = format!(
+                    "virtual machine {name} must be moved off {target} by an external controller \
+                         (evictionStrategy is External)"
+                );
                 let evidence = Evidence::new(object(instance), field, strategy, "LiveMigrate");
                 draft.warn(Reason::VirtualMachineMovedByOthers, message, evidence);
             }
             other => {
-                let message =
-                    format!("virtual machine {name} has evictionStrategy `{other}`, which this version does not know");
+                let message = format!("virtual machine {name} has unrecognized evictionStrategy `{other}`");
                 let evidence = Evidence::new(object(instance), field, other, "a known strategy");
                 draft.unknown(Reason::ObservationMalformed, message, evidence);
             }
@@ -232,17 +231,19 @@ impl<'a> EvictionChecker<'a> {
     fn warn_will_stop(&self, draft: &mut Draft<'_>, instance: &Instance, strategy: &str) {
         let (name, target) = (instance.metadata.full_name(), self.input.target);
         let message =
-            format!("virtual machine {name} is stopped when {target} is drained (evictionStrategy is {strategy})");
-        let evidence = Evidence::new(object(instance), "spec.evictionStrategy", strategy, "LiveMigrate, and able to");
+            format!("virtual machine {name} will be stopped when {target} is drained (evictionStrategy is {strategy})");
+        let evidence =
+            Evidence::new(object(instance), "spec.evictionStrategy", strategy, "LiveMigrate on a migratable instance");
         draft.warn(Reason::VirtualMachineStops, message, evidence);
     }
 }
 
-/// Whether it is starting or ending: what its eviction would do cannot be told yet.
+/// Blocks and returns true if the instance is starting or terminating, because the effect of an eviction is not yet
+/// known.
 fn report_transition(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) -> bool {
     let (name, target) = (instance.metadata.full_name(), input.target);
     let (state, field, value, since) = match instance.metadata.deletion_timestamp {
-        Some(at) => ("ending", "metadata.deletionTimestamp", at.to_string(), Some(at)),
+        Some(at) => ("terminating", "metadata.deletionTimestamp", at.to_string(), Some(at)),
         None if instance.phase == "Running" => return false,
         None => {
             let phase = if instance.phase.is_empty() { "not set" } else { &instance.phase };
@@ -263,7 +264,7 @@ fn format_migratable(instance: &Instance) -> String {
     }
 }
 
-/// What counts for machines that do not say. There is one KubeVirt in a cluster.
+/// The eviction strategy for instances that set none. A cluster has exactly one KubeVirt object.
 fn default_strategy<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<&'a str> {
     let because = "there are virtual machines";
     let list = required(draft, SourceId::KubeVirts, &input.facts.kubevirts, because)?;
@@ -273,7 +274,7 @@ fn default_strategy<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Opti
         all => {
             let found = all.len().to_string();
             let message =
-                format!("there are virtual machines, and {found} KubeVirts that say what an eviction does to them");
+                format!("cannot determine the default eviction strategy: expected 1 KubeVirt object, found {found}");
             let evidence = Evidence::new(SourceId::KubeVirts.as_str(), "objects", found, "1");
             draft.unknown(Reason::ObservationMalformed, message, evidence);
             None

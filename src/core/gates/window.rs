@@ -1,13 +1,11 @@
-//! Gate `window`: unattended runs start only inside a window, with room left, and are put back at its hard stop.
+//! Gate `window`: an unattended run starts only inside a window with enough time left, and is rolled back at the
+//! window's hard stop. Manual runs ignore windows.
 //!
-//! A person's run is bound by no window. Without windows there is never a start: an installation that nobody told when
-//! must not choose an hour by itself. A look before any run says so by a warning in mode `observe`, where nothing
-//! starts anyway.
+//! Checks: without a configured window, no unattended run starts, because maint must not choose a time itself. In mode
+//! `observe`, a check outside a run reports this as a warning. The gate also compares clocks; see [`super::clocks`].
 //!
-//! The hard stop is frozen when the run begins, like its other deadlines: a configuration that changes in the night
-//! moves it no more than a leader that was away for a day does.
-//!
-//! An hour says nothing where clocks differ, see [`super::clocks`].
+//! Source of truth: the hard stop is fixed when the run starts, like its other deadlines. Neither a configuration
+//! change nor a leader outage moves it.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +20,7 @@ use crate::facts::Maintenance;
 use crate::mutant;
 use crate::windows::{self, Closed, Occurrence, Open, WindowState, local_and_utc};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Window,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover],
@@ -37,7 +35,8 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::ClockSkew,
     ],
     default_policy: Policy::Require,
-    doc: "unattended runs only: inside a window with room left; the hard stop has not passed; clocks agree",
+    doc: "unattended runs only: a window is open with enough time left, the hard stop has not passed, and clocks \
+         agree",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
@@ -50,13 +49,13 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
         .collect()
 }
 
-/// What evidence of this gate is about.
+/// The object that this gate's evidence refers to.
 const SETTINGS: &str = "the configuration";
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Window, input);
     if input.trigger == Trigger::Manual {
-        return draft.not_applicable(Reason::Passed, "a person asks: windows bind unattended runs only");
+        return draft.not_applicable(Reason::Passed, "windows do not apply to manual runs");
     }
     let stop = input.run.and_then(|run| run.hard_stop.as_ref());
     let pass = match (input.moment, stop) {
@@ -71,10 +70,10 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
-    // In mode observe nothing starts, and a look asks for everything else.
+    // Mode observe starts no runs, so a missing window should not hide the other findings.
     let observe_only = input.settings.mode == Mode::Observe && input.run.is_none();
     let status = if observe_only { Status::Warn } else { Status::Block };
-    let message = "no window is configured, so that nothing ever starts unattended".to_owned();
+    let message = "no window is configured, so no unattended run can start".to_owned();
     let evidence = Evidence::new(SETTINGS, "windows", "none", "at least one [[windows]]");
     draft.add(status, Reason::NoWindowConfigured, message, None, vec![evidence]);
     String::new()
@@ -95,7 +94,7 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
             }
             let (occurrence, zone) = (&open.opening, &open.opening.zone);
             format!(
-                "window {} is open since {}, for starts until {}, hard stop {}",
+                "window {} has been open since {}; latest start {}, hard stop {}",
                 occurrence.window,
                 local_and_utc(open.since, zone),
                 local_and_utc(open.latest_start, zone),
@@ -107,7 +106,7 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
 
 fn report_closed(draft: &mut Draft<'_>, closed: &Closed) {
     let opens = closed.next.as_ref().map_or_else(
-        || "none opens again".to_owned(),
+        || "no future window is scheduled".to_owned(),
         |next| format!("{} opens {}", next.window, local_and_utc(next.starts_at, &next.zone)),
     );
     let last = closed.last.as_ref().map_or_else(String::new, |last| {
@@ -131,21 +130,23 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
     let zone = &open.opening.zone;
     let (left, expected) = (open.ends_at.duration_since(input.now).as_secs(), input.settings.expected_duration_seconds);
     let message = format!(
-        "window {} closes {}, in {left} s, and a run is expected to take {expected} s: the latest start was {}",
+        "window {} closes {}, in {}, but a run is expected to take {}; the latest start was {}",
         open.opening.window,
         local_and_utc(open.ends_at, zone),
+        crate::text::duration(left),
+        crate::text::duration(expected),
         local_and_utc(open.latest_start, zone)
     );
     let evidence = Evidence::new(
         SETTINGS,
         "expected_duration_seconds",
         expected.to_string(),
-        format!("at most the {left} s that are left"),
+        format!("at most {left} (the seconds left)"),
     );
     draft.add(Status::Block, Reason::WindowTooShort, message, Some(open.latest_start), vec![evidence]);
 }
 
-/// What runs of this opening came to: how many nodes were begun with, whether one went wrong, whether this one did.
+/// Checks the earlier runs of this window occurrence: whether any failed, and how many nodes were started.
 fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurrence: &Occurrence) {
     let Some(records) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
     let id = occurrence.id();
@@ -159,40 +160,42 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurren
     }
     let names: Vec<&str> = started.into_iter().collect();
     let count = names.len();
-    let message = format!("{count} of {limit} nodes were begun in {id}: {}", names.join(", "));
+    let started_text = crate::text::count(count, "node");
+    let message = format!("{started_text} already started in window {id} (limit {limit}): {}", names.join(", "));
     let evidence = Evidence::new(SETTINGS, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
     draft.add(Status::Block, Reason::WindowFull, message, None, vec![evidence]);
 }
 
-/// A night in which something went wrong is over: whatever it was may hit the next node as well, and a person looks
-/// first. A run that was held and went on by itself counts too.
+/// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
+/// the next node, so the user should investigate first. A node whose run was canceled waits for the next window.
 fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
     for record in runs {
         let object = format!("Maintenance {}", record.metadata.name);
         let outcome = if record.outcome.is_empty() { String::new() } else { format!(" ({})", record.outcome) };
         let stopped = match record.phase.get() {
             Ok(Phase::Failed | Phase::Held) => Some(format!("{}{outcome}", record.phase)),
-            _ if record.held_at.is_some() => Some("held for a while".to_owned()),
+            _ if record.held_at.is_some() => Some("Held earlier".to_owned()),
             _ => None,
         };
         if let Some(what) = stopped {
             let message = format!(
-                "{} of {id} on {} is or was {what}: nobody else starts in this window",
+                "{} on {} was {what} in window {id}; no other run starts in this window",
                 object, record.node_name
             );
-            let evidence = Evidence::new(&object, "status.phase", what, "no run of this window that went wrong");
+            let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
             draft.add(Status::Block, Reason::WindowStopped, message, record.held_at, vec![evidence]);
         } else if record.node_name == input.target && record.phase == Phase::Cancelled {
-            let message = format!("{object} of {id} ended without success{outcome}: the next try is the next window");
+            let message =
+                format!("{object} was canceled in window {id}{outcome}; the next attempt is in the next window");
             let evidence =
-                Evidence::new(&object, "status.phase", record.phase.as_str(), "no earlier try in this window");
+                Evidence::new(&object, "status.phase", record.phase.as_str(), "no earlier attempt in this window");
             draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
         }
     }
 }
 
 fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> String {
-    // An opening is called after its window and its day; a window that is no longer configured is told in UTC.
+    // An occurrence ID is the window name plus the date. Use UTC if the window is no longer configured.
     let named = |name: &str| stop.occurrence.strip_prefix(name).is_some_and(|rest| rest.len() == "-2026-11-30".len());
     let window = input.settings.windows.iter().find(|window| named(&window.name));
     let zone = window.map_or(Zone::UTC, |window| window.zone.clone());
@@ -203,13 +206,13 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
             format!("the hard stop of {occurrence} is {}", local_and_utc(at, &zone))
         }
         Some(at) => {
-            let message = format!("the window {occurrence} closed {}", local_and_utc(at, &zone));
+            let message = format!("window {occurrence} closed {}", local_and_utc(at, &zone));
             let evidence = Evidence::new(occurrence, "hard stop", at.to_string(), "not passed");
             draft.add(Status::Block, Reason::OutsideWindow, message, Some(at), vec![evidence]);
             String::new()
         }
         None => {
-            let message = format!("when the window {occurrence} closes cannot be read from the record");
+            let message = format!("cannot read the end of window {occurrence} from the Maintenance status");
             draft.block(Reason::OutsideWindow, message, Evidence::new(occurrence, "hard stop", "unreadable", "a time"));
             String::new()
         }

@@ -1,35 +1,29 @@
-//! Gate `workloads`: no pod of the target is lost, none is left, and its workloads recover.
+//! Gate `workloads`: the drain loses no pod, leaves no pod behind, and the workloads recover. Verify and settle apply
+//! to all scopes. Start and handover apply only to strategy drain.
 //!
-//! # Checks
-//! - Start, strategy drain: a running pod that nothing would bring back blocks, unless a rule or its annotation
-//!   `maint.dev/evict: "true"` lets it go; so does one that is to be skipped while kured, which skips nothing, drains.
-//!   What is told and stops nothing: pods that may run here only, pods that may take longer to end than the drain may,
-//!   volumes that no other node can mount, pods without room elsewhere, selected Jobs that run, and webhooks that fail
-//!   closed or identity providers with all their pods here.
-//! - Handover, strategy drain: only pods of DaemonSets, static, finished and skipped ones are left.
-//! - Verify: each DaemonSet that had a Ready pod here at the start has one again.
-//! - Settle: each other workload that had a Ready pod here has recovered. A run on a node that stays cordoned does not
-//!   settle, and checks this at verify.
+//! Checks:
+//! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
+//!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
+//! - Start, warnings only: pods pinned to the node, grace periods longer than the drain timeout, volumes that no other
+//!   node can mount, pods that fit on no other node, selected running Jobs, and fail-closed webhooks or identity
+//!   providers that run only on the target.
+//! - Handover: only DaemonSet, static, finished and skipped pods remain.
+//! - Verify: each DaemonSet that had a Ready pod on the target at the start has one again.
+//! - Settle: each other workload that had a Ready pod on the target has recovered. If the node stays cordoned, the run
+//!   does not settle and checks this at verify.
 //!
-//! # Why
-//! An evicted pod without a controller is gone for good (kubectl drain asks for `--force`, and kured always forces). A
-//! network or storage agent that does not come back makes a node that is Ready and useless
-//! (terraform-hcloud-kube-hetzner#270).
+//! Why: an evicted pod without a controller is lost (`kubectl drain` requires `--force`, and kured always forces). A
+//! node whose network or storage agent does not restart is Ready but unusable (terraform-hcloud-kube-hetzner#270).
 //!
-//! # Source of truth
-//! The target's pods, their owners, `apps/v1` DaemonSets; what the record kept of the start.
+//! Source of truth: the target's pods, their owners, `apps/v1` DaemonSets, and the state stored in the Maintenance at
+//! the start.
 //!
-//! # Blocks which scopes
-//! All at verify and settle, those whose strategy is drain before.
+//! When unknown: the target's pods cannot be read, or one is malformed. An unreadable source that only a warning
+//! depends on causes a warning.
 //!
-//! # When unknown
-//! The target's pods could not be read, or one of them could not be understood. What only a warning rests on and could
-//! not be read is a warning itself.
-//!
-//! # Runbook
-//! `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`, `DaemonSetPodNotReady.md`,
-//! `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`, `WebhookOnlyOnTarget.md`,
-//! `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`
+//! Runbooks: `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
+//! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
+//! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`
 
 mod capacity;
 mod impact;
@@ -46,7 +40,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::drain::{DrainPlan, Warning, WarningKind};
 use crate::facts::{Item, Listed, Pod};
 
-/// The row of this gate.
+/// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Workloads,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
@@ -75,7 +69,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::WorkloadNotRecovered,
     ],
     default_policy: Policy::Require,
-    doc: "no pod of the node is lost; its DaemonSets and evicted workloads recover",
+    doc: "no pod on the node is lost, and its DaemonSets and evicted workloads recover",
     check,
     options: Options { unused_at, ..Options::DEFAULT },
 };
@@ -83,13 +77,13 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn unused_at(moment: Moment) -> &'static [SourceId] {
     match moment {
         Moment::Start => &[],
-        // Only a run with workloads to recover reads anything then; see `recovery::READS`.
+        // At settle, only a run with workloads to recover reads anything. See `recovery::READS`.
         Moment::Settle => GATE.reads,
         _ => AT_START_ONLY,
     }
 }
 
-/// What only the warnings of the start read.
+/// Sources that only the warnings at the start need.
 const AT_START_ONLY: &[SourceId] = &[
     SourceId::PersistentVolumes,
     SourceId::ValidatingWebhooks,
@@ -98,7 +92,7 @@ const AT_START_ONLY: &[SourceId] = &[
     SourceId::OtherPods,
 ];
 
-/// DaemonSets kept of the start.
+/// Maximum number of DaemonSets recorded at the start.
 pub const MAX_DAEMON_SETS: usize = 100;
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -110,7 +104,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             return draft.finish(format!("the workloads of {} have recovered", input.target));
         }
         (_, Strategy::CordonOnly) => {
-            return draft.not_applicable(Reason::Passed, "cordon-only evicts no pod, so none is lost");
+            return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none is lost");
         }
         _ => {}
     }
@@ -118,18 +112,19 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.moment == Moment::Handover {
         for entry in view.to_evict() {
             let name = entry.pod.metadata.full_name();
-            let evidence = Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or gone");
+            let evidence =
+                Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or deleted");
             draft.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
         }
-        return draft.finish(format!("only pods that stay are left on {}", input.target));
+        return draft.finish(format!("no pods are left to evict on {}", input.target));
     }
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         if matches!(pod.reason, Reason::PodWithoutController | Reason::PodSkippedWithKured) {
             let name = format!("{}/{}", pod.namespace, pod.name);
             let (field, expected) = match pod.reason {
-                Reason::PodWithoutController => ("metadata.ownerReferences", "a controller that is there"),
-                _ => ("what becomes of it", "evicted"),
+                Reason::PodWithoutController => ("metadata.ownerReferences", "an existing controller"),
+                _ => ("drain behavior", "evicted"),
             };
             let value = if pod.reason == Reason::PodWithoutController { "none" } else { "skipped" };
             let evidence = Evidence::new(format!("Pod {name}"), field, value, expected);
@@ -139,16 +134,16 @@ fn check(input: &GateInput<'_>) -> Finding {
     for warning in &plan.warnings {
         warn(&mut draft, input, warning);
     }
-    let note = if impact::report(&mut draft, input, &view) { "" } else { "; room on other nodes was not counted" };
-    draft.finish(format!("no pod of {} would be lost{note}", input.target))
+    let note = if impact::report(&mut draft, input, &view) { "" } else { "; capacity on other nodes was not checked" };
+    draft.finish(format!("no pod on {} would be lost{note}", input.target))
 }
 
-/// What is told of the plan's warnings: not what every night has.
+/// Reports a drain plan warning, except for the routine kinds that most drains produce.
 fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
     let (reason, field, value, expected) = match warning.kind {
-        WarningKind::Pinned => (Reason::PodPinnedToNode, "nodes that it may run on", input.target, "another one, too"),
+        WarningKind::Pinned => (Reason::PodPinnedToNode, "eligible nodes", input.target, "at least one other node"),
         WarningKind::LongGrace => {
-            (Reason::GraceTooLong, "terminationGracePeriodSeconds", "longer than the drain may take", "shorter")
+            (Reason::GraceTooLong, "terminationGracePeriodSeconds", "longer than the drain timeout", "shorter")
         }
         WarningKind::SingleReplica
         | WarningKind::AllReplicasHere
@@ -167,7 +162,7 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
     );
 }
 
-/// The DaemonSets that had a Ready pod on the node have one again.
+/// Checks that each DaemonSet that had a Ready pod on the node has one again.
 fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
     let Some(pods) = read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) else {
         return draft.finish("");
@@ -183,7 +178,8 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
                 .items
                 .iter()
                 .any(|one| one.metadata.namespace.is_empty() || one.metadata.full_name() == *name);
-        // Who deleted it since wants no pod of it; a malformed pod may be the one, and is an unknown already.
+        // A deleted DaemonSet needs no pod. A malformed pod may be the missing one and is already recorded as an
+        // unknown.
         if deleted || ready.contains(name) || !pods.complete {
             continue;
         }
@@ -197,12 +193,12 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
     let count = expected.len();
     draft.finish(match count {
         0 => format!("no DaemonSet had a Ready pod on {} at the start", input.target),
-        1 => "the DaemonSet that had a Ready pod here at the start has one again".to_owned(),
-        _ => format!("all {count} DaemonSets that had a Ready pod here at the start have one again"),
+        1 => "the DaemonSet that had a Ready pod on the node at the start has one again".to_owned(),
+        _ => format!("all {count} DaemonSets that had a Ready pod on the node at the start have one again"),
     })
 }
 
-/// `namespace/name` of the DaemonSets with a Ready pod on the node, in order, for the record.
+/// The DaemonSets with a Ready pod on the node, as sorted `namespace/name`, to be stored in the Maintenance status.
 #[must_use]
 pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
     let good = pods.known().into_iter().flatten().filter_map(|item| match item {

@@ -1,45 +1,45 @@
-//! What a real Prometheus says, and what kured says of itself: two plain readings.
+//! Parses the upstream Prometheus response to `ALERTS` and kured's own metrics.
 
 use serde_json::Value;
 
 use crate::config::KuredSettings;
 use crate::facts::Alert;
 
-/// Names shown.
+/// Maximum number of alert names in a message.
 const SHOWN: usize = 5;
 
-/// What the Prometheus behind us says.
+/// The result of querying the upstream Prometheus.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Alerts {
-    /// None is configured.
+    /// No Prometheus is configured.
     NotConfigured,
-    /// These alerts are pending or firing and are not to be passed over; sorted, each once.
+    /// The pending or firing alerts that are not ignored, sorted and deduplicated.
     Known(Vec<String>),
-    /// It could not be asked, or its answer not be understood.
+    /// The query failed or the response was invalid.
     Failed(String),
 }
 
 impl Alerts {
-    /// Reads the answer to the query `ALERTS`. Pending alerts count like firing ones, as they do for kured without
-    /// `--alert-firing-only`; those of maint itself (`maint...`, or label `app="maint"`) and the ones to ignore do not.
+    /// Parses the response to the query `ALERTS`. Pending alerts count as firing, as they do for kured without
+    /// `--alert-firing-only`. Ignored alerts and maint's own (`maint...` or label `app="maint"`) are skipped.
     #[must_use]
     pub fn parse(status: u16, body: &[u8], settings: &KuredSettings) -> Self {
         let Ok(response) = serde_json::from_slice::<Value>(body) else {
-            return Self::Failed(format!("Prometheus answered {status} without JSON"));
+            return Self::Failed(format!("Prometheus returned HTTP {status} with a body that is not JSON"));
         };
         if status != 200 || response.get("status").and_then(Value::as_str) != Some("success") {
-            let why = response.get("error").and_then(Value::as_str).unwrap_or("no success");
-            return Self::Failed(format!("Prometheus answered {status}: {why}"));
+            let why = response.get("error").and_then(Value::as_str).unwrap_or("query failed");
+            return Self::Failed(format!("Prometheus returned HTTP {status}: {why}"));
         }
         let vector = response.pointer("/data/resultType").and_then(Value::as_str) == Some("vector");
         let samples = response.pointer("/data/result").and_then(Value::as_array).filter(|_| vector);
         let Some(samples) = samples else {
-            return Self::Failed("Prometheus answered ALERTS with something that is no vector".to_owned());
+            return Self::Failed("the Prometheus result for ALERTS is not a vector".to_owned());
         };
         let mut names = Vec::new();
         for sample in samples {
             let label = |name: &str| sample.get("metric").and_then(|metric| metric.get(name)).and_then(Value::as_str);
-            // An alert whose name cannot be read is nobody's to pass over.
+            // An alert without a readable name cannot be ignored.
             let name = label("alertname").filter(|name| !name.is_empty()).unwrap_or("an alert without a name");
             let is_own = Alert::is_own_name(name) || label("app") == Some("maint");
             if !is_own && !settings.ignore_alerts.iter().any(|ignored| ignored == name) {
@@ -51,7 +51,7 @@ impl Alerts {
         Self::Known(names)
     }
 
-    /// Names for a sentence.
+    /// Formats alert names for a message.
     #[must_use]
     pub fn format_names(names: &[String]) -> String {
         let more = names.len().saturating_sub(SHOWN);
@@ -60,7 +60,7 @@ impl Alerts {
     }
 }
 
-/// `kured_reboot_required` of a node in the text that kured's `/metrics` answers; none where it is not there or is
+/// Reads a node's `kured_reboot_required` from kured's `/metrics` output. Returns `None` if the metric is missing or is
 /// neither 0 nor 1.
 #[must_use]
 pub fn reboot_required(metrics: &str, node: &str) -> Option<bool> {
@@ -90,7 +90,7 @@ mod tests {
         let rows = [
             ("none", 200, vector(""), known(&[])),
             (
-                "sorted, each once, pending too",
+                "sorted and deduplicated, including pending",
                 200,
                 vector(
                     &[alert("B", ""), r#"{"metric":{"alertname":"A","alertstate":"pending"}}"#.into(), alert("B", "")]
@@ -99,7 +99,7 @@ mod tests {
                 known(&["A", "B"]),
             ),
             (
-                "ours and ignored",
+                "maint's own and ignored",
                 200,
                 vector(&[alert("maintHeld", ""), alert("X", r#","app":"maint""#), alert("Watchdog", "")].join(",")),
                 known(&[]),
@@ -109,17 +109,17 @@ mod tests {
                 "null",
                 200,
                 r#"{"status":"success","data":{"resultType":"vector","result":null}}"#.into(),
-                failed("Prometheus answered ALERTS with something that is no vector"),
+                failed("the Prometheus result for ALERTS is not a vector"),
             ),
             (
                 "matrix",
                 200,
                 r#"{"status":"success","data":{"resultType":"matrix","result":[]}}"#.into(),
-                failed("Prometheus answered ALERTS with something that is no vector"),
+                failed("the Prometheus result for ALERTS is not a vector"),
             ),
-            ("error", 422, r#"{"status":"error","error":"no"}"#.into(), failed("Prometheus answered 422: no")),
-            ("success of a 500", 500, vector(""), failed("Prometheus answered 500: no success")),
-            ("a page", 200, "<html>".into(), failed("Prometheus answered 200 without JSON")),
+            ("error", 422, r#"{"status":"error","error":"no"}"#.into(), failed("Prometheus returned HTTP 422: no")),
+            ("success of a 500", 500, vector(""), failed("Prometheus returned HTTP 500: query failed")),
+            ("a page", 200, "<html>".into(), failed("Prometheus returned HTTP 200 with a body that is not JSON")),
         ];
         for (row, status, body, expected) in rows {
             assert_eq!(Alerts::parse(status, body.as_bytes(), &settings), expected, "{row}");
@@ -132,11 +132,11 @@ mod tests {
     #[test]
     fn parses_reboot_required_for_the_node() {
         let rows = [
-            ("wanted", "# TYPE kured_reboot_required gauge\nkured_reboot_required{node=\"worker2\"} 1\n", Some(true)),
-            ("not wanted", "kured_reboot_required{node=\"worker2\"} 0\n", Some(false)),
+            ("required", "# TYPE kured_reboot_required gauge\nkured_reboot_required{node=\"worker2\"} 1\n", Some(true)),
+            ("not required", "kured_reboot_required{node=\"worker2\"} 0\n", Some(false)),
             ("with a time", "kured_reboot_required{node=\"worker2\"} 1 1796000400000\n", Some(true)),
             ("another node", "kured_reboot_required{node=\"worker3\"} 1\n", None),
-            ("odd", "kured_reboot_required{node=\"worker2\"} NaN\n", None),
+            ("NaN", "kured_reboot_required{node=\"worker2\"} NaN\n", None),
             ("commented", "# kured_reboot_required{node=\"worker2\"} 1\n", None),
             ("nothing", "", None),
         ];

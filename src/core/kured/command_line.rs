@@ -1,38 +1,37 @@
-//! The command line and environment of a container, as its process gets them.
+//! Computes the command line and environment that a container's process receives.
 //!
-//! The kubelet expands `$(NAME)` in command, arguments and environment from the container's own variables and leaves
-//! what it cannot resolve as it is; `$$` is a `$` that is not expanded (k8s.io/kubernetes third_party/forked/golang/
-//! expansion). A variable that comes from elsewhere has a value that maint cannot know.
+//! The kubelet expands `$(NAME)` in the command, arguments and environment from the container's own variables. It
+//! leaves unresolved references unchanged and turns `$$` into `$` (`third_party/forked/golang/expansion` in
+//! Kubernetes). maint cannot know the value of a `valueFrom` variable.
 
 use crate::facts::Container;
 
-/// What a reference to a variable became.
+/// The result of looking up a variable.
 enum Lookup<'a> {
     /// Its value.
     Value(&'a str),
-    /// It is there, and its value is elsewhere.
+    /// The variable comes from `valueFrom`.
     External,
-    /// There is none: the reference stays as it is.
+    /// The variable is undefined, so the reference is left unchanged.
     Missing,
 }
 
-/// A text after expansion; none where a value from elsewhere is in it.
+/// An expanded string, or `None` if it depends on a `valueFrom` variable.
 type Expanded = Option<String>;
 
-/// The environment and words of one container.
+/// The environment and arguments of one container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct CommandLine {
-    /// Variables in order, later ones win; none where the value is elsewhere.
+    /// The variables in order. Later ones take precedence.
     pub variables: Vec<(String, Expanded)>,
-    /// Command and arguments without the program, as written and after expansion; none where a value from elsewhere is
-    /// in one.
+    /// The command and arguments without the program, each as written and as expanded.
     pub args: Vec<(String, Expanded)>,
-    /// The program; none where the image's own is run.
+    /// The program, or `None` if the image's entrypoint runs.
     pub program: Option<String>,
 }
 
 impl CommandLine {
-    /// Reads them for a pod on this node; without a node (a template) its name counts as a value from elsewhere.
+    /// Expands a container's command line. Without a node, as in a pod template, the node name is unknown.
     pub fn of(container: &Container, node: Option<&str>) -> Self {
         let mut variables: Vec<(String, Expanded)> = Vec::new();
         for (name, value) in &container.env {
@@ -49,7 +48,7 @@ impl CommandLine {
         Self { variables, args: line, program }
     }
 
-    /// A variable: not there, or there with its value or none.
+    /// The value of a variable, or `None` if it is undefined.
     pub fn variable(&self, name: &str) -> Option<&Expanded> {
         self.variables.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value)
     }

@@ -1,9 +1,9 @@
-//! Lengths of time as Go's flags write them: `1h30m`, `90s`, `1.5h`, `0`.
+//! Parses and formats Go durations, such as `1h30m`, `90s`, `1.5h` and `0`.
 
-/// Nanoseconds of a length of time, as Go's `time.ParseDuration` reads it. Negative ones are allowed there too.
+/// Parses a duration into nanoseconds, like Go's `time.ParseDuration`. Negative values are allowed.
 ///
 /// # Errors
-/// What is wrong, in words.
+/// Returns a description of the syntax error.
 pub(super) fn parse(text: &str) -> Result<i64, &'static str> {
     let (negative, rest) = match text.strip_prefix(['-', '+']) {
         Some(rest) => (text.starts_with('-'), rest),
@@ -13,7 +13,7 @@ pub(super) fn parse(text: &str) -> Result<i64, &'static str> {
         return Ok(0);
     }
     if rest.is_empty() {
-        return Err("it is empty");
+        return Err("empty duration");
     }
     let (mut rest, mut total) = (rest, 0_i128);
     while !rest.is_empty() {
@@ -24,38 +24,38 @@ pub(super) fn parse(text: &str) -> Result<i64, &'static str> {
             None => ("", after),
         };
         if number.is_empty() && fraction.is_empty() {
-            return Err("a number is missing");
+            return Err("missing number");
         }
         let unit_end = after.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(after.len());
         let (unit, next) = after.split_at(unit_end);
         let scale: i128 = match unit {
-            "" => return Err("a unit is missing, such as s, m or h"),
+            "" => return Err("missing unit, such as s, m or h"),
             "ns" => 1,
             "us" | "µs" | "μs" => 1_000,
             "ms" => 1_000_000,
             "s" => 1_000_000_000,
             "m" => 60_000_000_000,
             "h" => 3_600_000_000_000,
-            _ => return Err("it has an unknown unit; there are h, m, s, ms, us and ns"),
+            _ => return Err("unknown unit; expected h, m, s, ms, us or ns"),
         };
         total += number.get(..number.len().min(19)).unwrap_or(number).parse::<i128>().unwrap_or(0) * scale;
         if number.len() > 19 {
-            return Err("it is too long");
+            return Err("duration is too long");
         }
-        // Beyond a nanosecond of an hour nothing is left of a digit.
+        // Further digits are below one nanosecond, even for hours.
         let fraction = fraction.get(..fraction.len().min(15)).unwrap_or(fraction);
         let power = 10_i128.pow(u32::try_from(fraction.len()).unwrap_or(0));
         total += fraction.parse::<i128>().unwrap_or(0) * scale / power;
         rest = next;
     }
-    i64::try_from(if negative { -total } else { total }).map_err(|_| "it is too long")
+    i64::try_from(if negative { -total } else { total }).map_err(|_| "duration is too long")
 }
 
 fn digits(text: &str) -> usize {
     text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len())
 }
 
-/// `1h30m`, `45s`, `0s`: a length of time for people, in Go's words.
+/// Formats a duration in Go syntax: `1h30m`, `45s`, `0s`.
 pub(super) fn format(nanoseconds: i64) -> String {
     if nanoseconds % 1_000_000_000 != 0 {
         return format!("{nanoseconds}ns");
@@ -93,13 +93,13 @@ mod tests {
             ("-1m", Ok(-60 * s)),
             ("0", Ok(0)),
             ("-0", Ok(0)),
-            ("", Err("it is empty")),
-            ("30", Err("a unit is missing, such as s, m or h")),
-            ("1d", Err("it has an unknown unit; there are h, m, s, ms, us and ns")),
-            ("h", Err("a number is missing")),
-            ("1 h", Err("it has an unknown unit; there are h, m, s, ms, us and ns")),
-            ("99999999999h", Err("it is too long")),
-            ("999999999999999999999999h", Err("it is too long")),
+            ("", Err("empty duration")),
+            ("30", Err("missing unit, such as s, m or h")),
+            ("1d", Err("unknown unit; expected h, m, s, ms, us or ns")),
+            ("h", Err("missing number")),
+            ("1 h", Err("unknown unit; expected h, m, s, ms, us or ns")),
+            ("99999999999h", Err("duration is too long")),
+            ("999999999999999999999999h", Err("duration is too long")),
         ];
         for (text, expected) in rows {
             assert_eq!(parse(text), expected, "{text}");

@@ -1,10 +1,9 @@
-//! Whether kured's alert filters would let our answer through.
+//! Determines whether kured's alert filter can drop maint's response.
 //!
-//! Our answer is one alert, firing, value 1, whose name begins with [`PREFIX`]. kured (pkg/alerts) overlooks names that
-//! match `--alert-filter-regexp`; with `--alert-filter-match-only` it overlooks those that do not. Which names we will
-//! send is not known, so the question is put to the expression's automaton: is there a name with our prefix that it
-//! matches, or one that it does not? Go's expressions are taken byte by byte with ASCII classes, which is what Go means by
-//! `\w`, `\d` and `\b`.
+//! A denial is one firing alert whose name starts with [`PREFIX`]. kured (`pkg/alerts`) ignores names that match
+//! `--alert-filter-regexp`, or with `--alert-filter-match-only` those that do not. The names are not known in advance,
+//! so this module searches the expression's automaton for matching and non-matching names with the prefix. Expressions
+//! are compiled bytewise with ASCII classes, which is how Go defines `\w`, `\d` and `\b`.
 
 use std::collections::BTreeSet;
 
@@ -13,26 +12,26 @@ use regex_automata::util::primitives::StateID;
 use regex_automata::util::{start, syntax};
 use regex_automata::{Anchored, nfa::thompson};
 
-/// How the name of every alert of ours begins.
+/// Prefix of every alert name that maint sends.
 pub const PREFIX: &str = "maint: ";
-/// Largest automaton that is built, in bytes.
+/// Maximum size of the automaton, in bytes.
 const SIZE_LIMIT: usize = 4 * 1024 * 1024;
 
-/// What an expression does to our names.
+/// How many of maint's alert names an expression matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Matches {
-    /// It matches none of them.
+    /// It matches none.
     None,
-    /// It matches some, or may.
+    /// It matches some, or may match some.
     Some,
-    /// It matches all of them.
+    /// It matches all.
     All,
 }
 
-/// What an expression does to names with our prefix.
+/// Classifies an expression against all names that start with [`PREFIX`].
 ///
 /// # Errors
-/// If it is no expression that can be understood here.
+/// The expression is invalid, unsupported or too large.
 pub fn matches(expression: &str) -> Result<Matches, String> {
     let automaton = dense::Builder::new()
         .configure(dense::Config::new().dfa_size_limit(Some(SIZE_LIMIT)).determinize_size_limit(Some(SIZE_LIMIT)))
@@ -45,7 +44,7 @@ pub fn matches(expression: &str) -> Result<Matches, String> {
     for byte in PREFIX.bytes() {
         state = automaton.next_state(state, byte);
         if automaton.is_match_state(state) {
-            // A match is seen one byte late: it lies within the prefix, whatever follows.
+            // The DFA reports a match one byte late, so this match lies within the prefix.
             return Ok(Matches::All);
         }
     }
@@ -56,7 +55,7 @@ pub fn matches(expression: &str) -> Result<Matches, String> {
     })
 }
 
-/// Whether every text that goes on from here is matched: no end is reached without a match before it.
+/// Whether every continuation from this state matches.
 fn all_match(automaton: &dense::DFA<Vec<u32>>, from: StateID) -> bool {
     let (mut seen, mut open) = (BTreeSet::from([from]), vec![from]);
     while let Some(state) = open.pop() {
@@ -77,7 +76,7 @@ fn reaches_a_match(automaton: &dense::DFA<Vec<u32>>, from: StateID) -> bool {
         if automaton.is_match_state(state) || automaton.is_match_state(automaton.next_eoi_state(state)) {
             return true;
         }
-        // A state that gives up would have to be searched otherwise: taken for a match.
+        // A quit state leaves the result undecided, so assume a match.
         if automaton.is_quit_state(state) {
             return true;
         }

@@ -1,14 +1,14 @@
-//! The flags of kured: name, type, default, first version, and the value of its Helm chart that sets it.
+//! kured's flags, each with its type, default, first version and Helm chart value.
 //!
-//! Sources: `cmd/kured/main.go` of each release up to 1.23.0; values.yaml of chart 6.1.0. What the chart has no value for
-//! is set under its `extraArgs`; the DaemonSet's name and namespace it sets itself.
+//! Sources: `cmd/kured/main.go` of each release up to 1.23.0, and `values.yaml` of chart 6.1.0. A flag without a chart
+//! value is set under `extraArgs`. The chart sets the DaemonSet's name and namespace itself.
 
 use super::version::Version;
 
 crate::api::names! {
     /// A flag of kured 1.23.0.
-    Flag, "flag of kured", {
-        /// How often it looks; also the time until it tries again.
+    Flag, "kured flag", {
+        /// Interval between reboot checks, and between retries.
         Period = "period",
         /// Namespace of the DaemonSet that carries the lock.
         DsNamespace = "ds-namespace",
@@ -16,83 +16,83 @@ crate::api::names! {
         DsName = "ds-name",
         /// Key of the annotation with the lock.
         LockAnnotation = "lock-annotation",
-        /// Whom it asks for alerts before it takes the lock; empty for nobody.
+        /// The Prometheus to query for alerts before taking the lock. Empty disables the query.
         PrometheusUrl = "prometheus-url",
-        /// Names of alerts that it overlooks.
+        /// Regular expression for alert names to ignore.
         AlertFilterRegexp = "alert-filter-regexp",
-        /// The file that says that a reboot is wanted.
+        /// The file whose presence requests a reboot.
         RebootSentinel = "reboot-sentinel",
-        /// Where it reports to; deprecated.
+        /// Slack webhook for notifications. Deprecated.
         SlackHookUrl = "slack-hook-url",
-        /// Under which name it reports.
+        /// User name for Slack notifications.
         SlackUsername = "slack-username",
-        /// Pods on its node that keep it from rebooting.
+        /// Selector for pods that block the reboot of their node.
         BlockingPodSelector = "blocking-pod-selector",
-        /// Where it reports to.
+        /// Channel for Slack notifications.
         SlackChannel = "slack-channel",
-        /// Days of its window.
+        /// Days of the reboot window.
         RebootDays = "reboot-days",
-        /// Beginning of its window.
+        /// Start of the reboot window.
         StartTime = "start-time",
-        /// End of its window.
+        /// End of the reboot window.
         EndTime = "end-time",
-        /// Zone of its window.
+        /// Time zone of the reboot window.
         TimeZone = "time-zone",
-        /// Time after which others may take its lock.
+        /// Time after which the lock expires.
         LockTtl = "lock-ttl",
-        /// Text of a report.
+        /// Notification text for a drain.
         MessageTemplateDrain = "message-template-drain",
-        /// Text of a report.
+        /// Notification text for a reboot.
         MessageTemplateReboot = "message-template-reboot",
-        /// Whether it marks nodes that want a reboot.
+        /// Whether to annotate nodes that need a reboot.
         AnnotateNodes = "annotate-nodes",
-        /// Seconds that pods get to end; negative for their own.
+        /// Termination grace period for pods, in seconds. A negative value uses each pod's own.
         DrainGracePeriod = "drain-grace-period",
-        /// Time after which it gives a drain up; 0 for never.
+        /// Drain timeout. 0 means no timeout.
         DrainTimeout = "drain-timeout",
-        /// Whether it reboots although its drain failed.
+        /// Whether to reboot even if the drain fails.
         ForceReboot = "force-reboot",
-        /// Time that it keeps the lock after it is back.
+        /// How long to keep the lock after the node returns.
         LockReleaseDelay = "lock-release-delay",
-        /// Where it reports to.
+        /// URL for notifications.
         NotifyUrl = "notify-url",
-        /// Taint of a node that lost the race for the lock.
+        /// Taint for a node that is waiting for the lock.
         PreferNoScheduleTaint = "prefer-no-schedule-taint",
-        /// What it runs to reboot.
+        /// The command that reboots the node.
         RebootCommand = "reboot-command",
-        /// A command that says whether a reboot is wanted; the file is then overlooked.
+        /// A command that reports whether a reboot is needed. It replaces the sentinel file.
         RebootSentinelCommand = "reboot-sentinel-command",
-        /// Seconds in deletion after which it does not wait for a pod.
+        /// Stop waiting for a pod that has been terminating for this many seconds.
         SkipWaitForDeleteTimeout = "skip-wait-for-delete-timeout",
-        /// Whether pending alerts do not count.
+        /// Whether to ignore pending alerts.
         AlertFiringOnly = "alert-firing-only",
         /// Time between drain and reboot.
         RebootDelay = "reboot-delay",
-        /// Format of its log.
+        /// Log format.
         LogFormat = "log-format",
-        /// Name of its node.
+        /// Name of the node that kured runs on.
         NodeId = "node-id",
-        /// Labels that it sets before a drain.
+        /// Node labels to set before the drain.
         PreRebootNodeLabels = "pre-reboot-node-labels",
-        /// Labels that it sets after the return.
+        /// Node labels to set after the node returns.
         PostRebootNodeLabels = "post-reboot-node-labels",
-        /// Text of a report.
+        /// Notification text for an uncordon.
         MessageTemplateUncordon = "message-template-uncordon",
-        /// Port of its metrics.
+        /// Metrics port.
         MetricsPort = "metrics-port",
-        /// Whether only the alerts that the filter names count.
+        /// Whether only alerts that match the filter block a reboot.
         AlertFilterMatchOnly = "alert-filter-match-only",
-        /// Nodes that may hold the lock at a time.
+        /// Number of nodes that may hold the lock at once.
         Concurrency = "concurrency",
-        /// Pods that it drains; empty for all.
+        /// Selector for the pods to drain. Empty selects all.
         DrainPodSelector = "drain-pod-selector",
-        /// Address of its metrics.
+        /// Metrics listen address.
         MetricsHost = "metrics-host",
         /// Time between lock and drain.
         DrainDelay = "drain-delay",
-        /// How it reboots: command or signal.
+        /// Reboot method: command or signal.
         RebootMethod = "reboot-method",
-        /// Which signal it sends.
+        /// The signal to send for the signal method.
         RebootSignal = "reboot-signal",
     }
 }
@@ -100,30 +100,30 @@ crate::api::names! {
 /// The type of a flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// `--flag`, `--flag=true`; never takes the next word.
+    /// `--flag` or `--flag=true`. Never consumes the next argument.
     Bool,
-    /// A whole number.
+    /// An integer.
     Int,
-    /// A length of time such as 1h30m.
+    /// A duration such as 1h30m.
     Duration,
-    /// Any text.
+    /// A string.
     Text,
-    /// Texts separated by commas; may be repeated.
+    /// Comma-separated strings. The flag may be repeated.
     Slice,
-    /// One text each time; has no form in the environment since 1.16.2.
+    /// One string per occurrence. Cannot be set from the environment since 1.16.2.
     Array,
 }
 
-/// What is known of a flag.
+/// The definition of a flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Spec {
-    /// Its type.
+    /// The type of the value.
     pub kind: Kind,
-    /// What holds where nobody says anything.
+    /// The default value.
     pub default: &'static str,
-    /// The first version that knows it.
+    /// The first kured version with this flag.
     pub since: Version,
-    /// The value of the chart; empty where there is none.
+    /// The Helm chart value, or empty if there is none.
     pub helm: &'static str,
 }
 
@@ -135,7 +135,7 @@ impl Flag {
     /// The default of `--period`, in seconds.
     pub const PERIOD_SECONDS: i64 = 3_600;
 
-    /// What is known of it.
+    /// Returns the flag's definition.
     #[must_use]
     pub const fn spec(self) -> Spec {
         match self {
@@ -198,13 +198,13 @@ impl Flag {
         }
     }
 
-    /// Its variable: `KURED_PROMETHEUS_URL`.
+    /// The flag's environment variable, such as `KURED_PROMETHEUS_URL`.
     #[must_use]
     pub fn variable(self) -> String {
         format!("KURED_{}", self.as_str().to_uppercase().replace('-', "_"))
     }
 
-    /// Where to set it, for people: `--period (chart: configuration.period)`.
+    /// Describes where to set the flag, such as `--period (chart: configuration.period)`.
     #[must_use]
     pub fn describe(self) -> String {
         match self.spec().helm {

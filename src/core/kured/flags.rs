@@ -1,7 +1,7 @@
-//! What a kured was told: all its flags, from command line and environment, as its own version reads them.
+//! Resolves kured's flags from its command line and environment, following the rules of its version.
 //!
-//! Nothing that cannot be known is taken for its default: a value that does not parse, comes from a Secret, or depends
-//! on a version that the image does not tell is a [`FlagProblem`] with the flag's name.
+//! An unknown value never falls back to the default. A value that does not parse, comes from a Secret or depends on an
+//! unknown version is a [`FlagProblem`].
 
 use std::collections::BTreeMap;
 
@@ -14,30 +14,30 @@ use crate::facts::Container;
 /// Where a value comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Nobody says anything.
+    /// The flag is not set.
     Default,
-    /// Command or arguments.
+    /// The container's command or arguments.
     CommandLine,
-    /// A variable `KURED_<FLAG>`.
+    /// The environment variable `KURED_<FLAG>`.
     Environment,
 }
 
-/// Stands for every flag in a [`FlagProblem`].
+/// The flag name of a [`FlagProblem`] that affects all flags.
 pub const ALL_FLAGS: &str = "*";
 
 /// Why the value of a flag is not known.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{} {problem}", if flag == ALL_FLAGS { "any flag".to_owned() } else { format!("--{flag}") })]
 pub struct FlagProblem {
-    /// The flag, or a word that is none.
+    /// The flag name, or the unrecognized argument.
     pub flag: String,
-    /// The value as given, as far as it is known.
+    /// The given value, if known.
     pub value: String,
-    /// What is wrong, for the end of a sentence.
+    /// The problem, phrased to follow the flag name.
     pub problem: String,
 }
 
-/// A value.
+/// A parsed flag value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Value {
     Bool(bool),
@@ -48,22 +48,21 @@ enum Value {
     List(Vec<String>),
 }
 
-/// The flags of one kured.
+/// The flags of one kured container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flags {
-    /// Its version, by its image.
+    /// The version, from the image tag.
     pub version: Result<Version, UnknownVersion>,
-    /// Words that kured does not take, and what hides all of them: with one of these it does not start, or nothing is
-    /// known.
+    /// Arguments that prevent kured from starting, and problems that make all flags unknown.
     pub general_problems: Vec<FlagProblem>,
     values: BTreeMap<Flag, (Result<Value, FlagProblem>, Origin)>,
 }
 
-/// What was given for a flag: none for a value from elsewhere.
+/// The values given for a flag. `None` is a value from `valueFrom`.
 type Given = Vec<Option<String>>;
 
 impl Flags {
-    /// Reads the flags of a container. `node` is the node that its pod runs on; none for a template.
+    /// Parses the flags of a container. `node` is the pod's node, or `None` for a pod template.
     #[must_use]
     pub fn of(container: &Container, node: Option<&str>) -> Self {
         let command = CommandLine::of(container, node);
@@ -74,7 +73,7 @@ impl Flags {
             problems.push(problem(
                 ALL_FLAGS,
                 program,
-                "cannot be known: the container runs another program, which may start kured",
+                "cannot be determined: the container runs another program, which may start kured",
             ));
         }
         for source in &container.env_from {
@@ -92,68 +91,68 @@ impl Flags {
         Self { version, general_problems: problems, values }
     }
 
-    /// A flag that is on or off.
+    /// The value of a boolean flag.
     ///
     /// # Errors
-    /// Why its value is not known; the same holds for the others.
+    /// The value is unknown or has another type. The other getters fail in the same way.
     pub fn bool(&self, flag: Flag) -> Result<bool, FlagProblem> {
         match self.value(flag)? {
             Value::Bool(on) => Ok(on),
-            _ => Err(problem(flag.as_str(), "", "is no flag that is on or off")),
+            _ => Err(problem(flag.as_str(), "", "is not a boolean flag")),
         }
     }
 
-    /// A whole number.
+    /// The value of an integer flag.
     pub fn int(&self, flag: Flag) -> Result<i64, FlagProblem> {
         match self.value(flag)? {
             Value::Int(number) => Ok(number),
-            _ => Err(problem(flag.as_str(), "", "is no number")),
+            _ => Err(problem(flag.as_str(), "", "is not an integer flag")),
         }
     }
 
-    /// A length of time, in nanoseconds.
+    /// The value of a duration flag, in nanoseconds.
     pub fn nanoseconds(&self, flag: Flag) -> Result<i64, FlagProblem> {
         match self.value(flag)? {
             Value::Duration(nanoseconds) => Ok(nanoseconds),
-            _ => Err(problem(flag.as_str(), "", "is no length of time")),
+            _ => Err(problem(flag.as_str(), "", "is not a duration flag")),
         }
     }
 
-    /// A length of time in whole seconds, rounded up.
+    /// The value of a duration flag, rounded up to seconds.
     pub fn seconds(&self, flag: Flag) -> Result<i64, FlagProblem> {
         Ok(self.nanoseconds(flag)?.saturating_add(999_999_999).div_euclid(1_000_000_000))
     }
 
-    /// A text.
+    /// The value of a string flag.
     pub fn text(&self, flag: Flag) -> Result<String, FlagProblem> {
         match self.value(flag)? {
             Value::Text(text) => Ok(text),
-            _ => Err(problem(flag.as_str(), "", "is no text")),
+            _ => Err(problem(flag.as_str(), "", "is not a string flag")),
         }
     }
 
-    /// A list.
+    /// The value of a list flag.
     pub fn list(&self, flag: Flag) -> Result<Vec<String>, FlagProblem> {
         match self.value(flag)? {
             Value::List(list) => Ok(list),
-            _ => Err(problem(flag.as_str(), "", "is no list")),
+            _ => Err(problem(flag.as_str(), "", "is not a list flag")),
         }
     }
 
-    /// Where its value comes from.
+    /// Where the flag's value comes from.
     #[must_use]
     pub fn origin(&self, flag: Flag) -> Origin {
         self.values.get(&flag).map_or(Origin::Default, |(_, origin)| *origin)
     }
 
-    /// All that is not known, flags in order.
+    /// All problems: the general ones, then those of each flag in order.
     #[must_use]
     pub fn problems(&self) -> Vec<FlagProblem> {
         let values = self.values.values().filter_map(|(value, _)| value.as_ref().err());
         self.general_problems.iter().chain(values).cloned().collect()
     }
 
-    /// Its value for people, in kured's spelling.
+    /// Formats the flag's value in kured's syntax.
     #[must_use]
     pub fn format_value(&self, flag: Flag) -> String {
         match self.values.get(&flag) {
@@ -163,20 +162,20 @@ impl Flags {
             Some((Ok(Value::Text(text)), _)) if text.is_empty() => "empty".to_owned(),
             Some((Ok(Value::Text(text)), _)) => text.clone(),
             Some((Ok(Value::List(list)), _)) => list.join(","),
-            Some((Err(error), _)) if error.value.is_empty() => "not known".to_owned(),
+            Some((Err(error), _)) if error.value.is_empty() => "unknown".to_owned(),
             Some((Err(error), _)) => error.value.clone(),
-            None => "not known".to_owned(),
+            None => "unknown".to_owned(),
         }
     }
 
     fn value(&self, flag: Flag) -> Result<Value, FlagProblem> {
-        // What hides everything hides this one too.
+        // A problem that affects all flags takes precedence.
         if let Some(hidden) = self.general_problems.iter().find(|problems| problems.flag == ALL_FLAGS) {
             return Err(FlagProblem { flag: flag.as_str().to_owned(), ..hidden.clone() });
         }
         match self.values.get(&flag) {
             Some((value, _)) => value.clone(),
-            None => Err(problem(flag.as_str(), "", "is not known")),
+            None => Err(problem(flag.as_str(), "", "is unknown")),
         }
     }
 }
@@ -185,8 +184,8 @@ fn problem(flag: &str, value: &str, text: &str) -> FlagProblem {
     FlagProblem { flag: flag.to_owned(), value: value.to_owned(), problem: text.to_owned() }
 }
 
-/// What stands on the command line, as pflag reads it: a flag takes the next word unless it is on or off, `--` ends the
-/// flags, other words are overlooked.
+/// Parses the command line like pflag. A non-boolean flag consumes the next argument, `--` ends the flags, and
+/// positional arguments are ignored.
 fn parse_command_line(
     command: &CommandLine,
     version: Option<&Version>,
@@ -200,11 +199,11 @@ fn parse_command_line(
                 raw.strip_prefix("--").and_then(|long| long.split_once('=')).map(|(name, _)| name.parse::<Flag>());
             match named {
                 Some(Ok(flag)) => given.entry(flag).or_default().push(None),
-                // Which flag it sets is hidden too.
+                // Even the flag name is unknown.
                 _ => problems.push(problem(
                     ALL_FLAGS,
                     raw,
-                    "may be set by a word of the command line that comes from elsewhere (valueFrom)",
+                    "may be set by an argument that comes from valueFrom, which maint does not read",
                 )),
             }
             continue;
@@ -217,7 +216,7 @@ fn parse_command_line(
                 problems.push(problem(
                     arg.trim_start_matches('-'),
                     arg,
-                    "is no flag of kured (one dash): it does not start",
+                    "is written with a single dash, so kured will not start",
                 ));
             }
             continue;
@@ -227,7 +226,7 @@ fn parse_command_line(
             problems.push(problem(
                 name,
                 value.as_deref().unwrap_or_default(),
-                "is no flag of kured 1.23.0: kured of that version does not start with it",
+                "is not a flag of kured 1.23.0, which will not start with it",
             ));
             continue;
         };
@@ -236,7 +235,7 @@ fn parse_command_line(
             problems.push(problem(
                 name,
                 "",
-                &format!("is not known to kured {version} (since {since}): it does not start with it"),
+                &format!("requires kured {since} or later, so kured {version} will not start"),
             ));
         }
         let value = match value {
@@ -245,7 +244,7 @@ fn parse_command_line(
             None => match rest.next() {
                 Some((_, next)) => next.clone(),
                 None => {
-                    problems.push(problem(name, "", "has no value: kured does not start"));
+                    problems.push(problem(name, "", "has no value, so kured will not start"));
                     continue;
                 }
             },
@@ -255,7 +254,7 @@ fn parse_command_line(
     given
 }
 
-/// The value that counts, and where it comes from.
+/// The effective value of a flag and its origin.
 fn value_of(
     flag: Flag,
     line: Option<&Given>,
@@ -263,14 +262,14 @@ fn value_of(
     version: Option<Version>,
 ) -> (Result<Value, FlagProblem>, Origin) {
     let spec = flag.spec();
-    // An older version overlooks a variable that it has no flag for; on its command line it would not start.
+    // An older version ignores the variable of a flag that it does not have.
     let known = version.is_none_or(|version| version >= spec.since);
     let variable = command.variable(&flag.variable()).filter(|_| known);
     let wins = version.map(|version| version >= Version::ENVIRONMENT_WINS);
     let variable = match (variable, wins, spec.kind) {
-        // `--blocking-pod-selector` has no form in the environment any more.
+        // Since 1.16.2, `--blocking-pod-selector` cannot be set from the environment.
         (Some(_), Some(true), Kind::Array) => None,
-        // viper overlooked a variable that is empty.
+        // Older versions use viper, which ignores empty variables.
         (Some(Some(text)), Some(false), _) if text.is_empty() => None,
         (variable, _, _) => variable,
     };
@@ -279,13 +278,13 @@ fn value_of(
         (Some(line), None) => (parse_value(flag, line), Origin::CommandLine),
         (None, Some(variable)) => {
             let value = parse_value(flag, std::slice::from_ref(variable));
-            // Without a version it is not known whether an empty or a listed one counts at all.
+            // Whether an empty or array variable applies depends on the version.
             let unsure = wins.is_none() && (variable.as_deref() == Some("") || spec.kind == Kind::Array);
             let value = if unsure { Err(needs_version(flag, variable.as_deref())) } else { value };
             (value, Origin::Environment)
         }
         (Some(line), Some(variable)) => match wins {
-            // pflag adds to a list that was set before.
+            // pflag appends to a list that is already set.
             Some(true) if spec.kind == Kind::Slice => {
                 let both: Given = line.iter().chain([variable]).cloned().collect();
                 (parse_value(flag, &both), Origin::Environment)
@@ -304,7 +303,7 @@ fn value_of(
 
 fn needs_version(flag: Flag, variable: Option<&str>) -> FlagProblem {
     let text = format!(
-        "is set by {}, and whether that counts depends on kured's version, which its image does not tell",
+        "is set by {}, whose effect depends on kured's version, and the image tag has no version",
         flag.variable()
     );
     problem(flag.as_str(), variable.unwrap_or_default(), &text)
@@ -313,27 +312,27 @@ fn needs_version(flag: Flag, variable: Option<&str>) -> FlagProblem {
 fn parse_value(flag: Flag, given: &[Option<String>]) -> Result<Value, FlagProblem> {
     let mut texts = Vec::new();
     for text in given {
-        let hidden = || problem(flag.as_str(), "", "cannot be known: its value comes from elsewhere (valueFrom)");
+        let hidden = || problem(flag.as_str(), "", "cannot be determined: its value comes from valueFrom");
         texts.push(text.as_deref().ok_or_else(hidden)?);
     }
     let last = texts.last().copied().unwrap_or_default();
-    let invalid = |why: &str| problem(flag.as_str(), last, &format!("is `{last}`: {why}"));
+    let invalid = |why: &str| problem(flag.as_str(), last, &format!("has invalid value `{last}`: {why}"));
     match flag.spec().kind {
         Kind::Bool => match last {
             // Go's strconv.ParseBool.
             "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(Value::Bool(true)),
             "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(Value::Bool(false)),
-            _ => Err(invalid("wanted true or false")),
+            _ => Err(invalid("expected true or false")),
         },
-        Kind::Int => last.parse().map(Value::Int).map_err(|_| invalid("wanted a whole number")),
+        Kind::Int => last.parse().map(Value::Int).map_err(|_| invalid("expected an integer")),
         Kind::Duration => duration::parse(last).map(Value::Duration).map_err(invalid),
         Kind::Text => Ok(Value::Text(last.to_owned())),
         Kind::Array => {
             Ok(Value::List(texts.iter().filter(|text| !text.is_empty()).map(|&text| text.to_owned()).collect()))
         }
-        // One CSV record each time; an empty text is an empty list.
+        // Each occurrence is one CSV record. An empty string is an empty list.
         Kind::Slice if texts.iter().any(|text| text.contains('"')) => {
-            Err(invalid("quotes in a list are not read here"))
+            Err(invalid("maint does not support quotes in a list"))
         }
         Kind::Slice => {
             let parts = texts.iter().filter(|text| !text.is_empty()).flat_map(|text| text.split(','));

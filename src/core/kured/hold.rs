@@ -1,6 +1,7 @@
-//! How maint holds kured's lock: entries of its own, so that no kured can take it.
+//! Holds kured's lock by adding maint's own entries, so that no kured can take it.
 //!
-//! A hold is used to close a grant that kured may still act on, and while a run makes its node go down without kured.
+//! maint holds the lock to close a grant that kured may still act on, and while a run takes its node down without
+//! kured.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value};
@@ -9,35 +10,35 @@ use super::LockLocation;
 use super::lock::{Entry, Format, Lock, LockError};
 use crate::mutant;
 
-/// What the names of our entries begin with. No node is called so: `:` is not allowed in their names.
+/// Prefix of maint's entry names. It cannot collide with a node name, which never contains `:`.
 const PREFIX: &str = "maint:";
-/// Field of an entry that says which record it belongs to. kured ignores what it does not know.
+/// The entry field that identifies the owning Maintenance. kured ignores unknown fields.
 const OWNER: &str = "maint";
-/// A hundred years in nanoseconds. A TTL of 0 would be read as the flag's value by a change that is under way in kured
-/// (kured#1410), and then expire.
+/// A hundred years in nanoseconds. With a pending change to kured (kured#1410), a TTL of 0 would fall back to
+/// `--lock-ttl` and expire.
 const TTL_NS: i64 = 100 * 365 * 86_400 * 1_000_000_000;
 
-/// Whose an entry is, where it is one of maint's: the record's uid.
+/// The UID of the Maintenance that owns an entry, if maint wrote it.
 #[must_use]
 pub fn owner_of(entry: &Entry) -> Option<&str> {
     entry.other.get(OWNER)?.get("maintenance")?.as_str()
 }
 
-/// The node of the run that an entry of maint's is for, by its name. kured drops fields that it does not know when it
-/// writes a list anew, which it does at each of its own Acquires and Releases; the name stays.
+/// The node that a maint entry is for, taken from the entry's name. kured drops unknown fields whenever it rewrites the
+/// list, but it keeps the name.
 #[must_use]
 pub fn node_of(entry: &Entry) -> Option<&str> {
     entry.node_id.strip_prefix(PREFIX)?.split(':').next().filter(|node| !node.is_empty())
 }
 
-/// Whether an entry is one of maint's.
+/// Whether maint wrote the entry.
 #[must_use]
 pub fn is_maint_entry(entry: &Entry) -> bool {
     owner_of(entry).is_some() || node_of(entry).is_some()
 }
 
-/// Whether an entry is that of a run: it names the record, or it has lost that and is called as those of the node are. A
-/// node has one run in flight.
+/// Whether an entry belongs to a run. If kured dropped the owner field, the node name decides, because a node has at
+/// most one run in flight.
 #[must_use]
 pub fn belongs_to_run(entry: &Entry, node: &str, maintenance: &str) -> bool {
     owner_of(entry).map_or_else(|| node_of(entry) == Some(node), |owner| owner == maintenance)
@@ -46,34 +47,34 @@ pub fn belongs_to_run(entry: &Entry, node: &str, maintenance: &str) -> bool {
 /// Why the lock cannot be taken now.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AcquireError {
-    /// Its value cannot be understood; it is never written over.
+    /// The lock is malformed. maint never overwrites it.
     #[error("kured's lock {0}")]
     Unreadable(#[from] LockError),
-    /// Somebody else holds the only slot.
+    /// Another holder has the only slot.
     #[error("{0} holds kured's lock")]
     HeldBy(String),
-    /// Its format is not the one that kured's `--concurrency` reads: whoever writes either would freeze or free it.
-    #[error("kured's lock has the format of --concurrency {}, and kured runs with {concurrency}", match format { Format::Single => "1", Format::Multi => "2 and more" })]
+    /// The format does not match kured's `--concurrency`. Writing either format would freeze the lock or free it.
+    #[error("kured's lock is in the format for --concurrency {}, but kured runs with {concurrency}", match format { Format::Single => "1", Format::Multi => "2 or more" })]
     Format {
-        /// What it has.
+        /// The lock's format.
         format: Format,
-        /// kured's flag.
+        /// The value of `--concurrency`.
         concurrency: usize,
     },
 }
 
-/// What the lock says, in kured's eyes: free where there is no annotation.
+/// Parses the lock. Returns `None` if there is no annotation, which means that the lock is free.
 ///
 /// # Errors
-/// If it cannot be understood.
+/// The lock is malformed.
 pub fn read(location: &LockLocation) -> Result<Option<Lock>, LockError> {
     location.text.as_deref().map(Lock::parse).transpose()
 }
 
-/// The value with which no kured can take the lock; none if it is so already.
+/// Returns a lock value that no kured can take, or `None` if the run already holds the lock.
 ///
 /// # Errors
-/// If it cannot be taken now.
+/// The lock is malformed, has the wrong format or has another holder.
 pub fn take(
     location: &LockLocation,
     node: &str,
@@ -105,8 +106,8 @@ pub fn take(
     if lock.format == Format::Single {
         return Err(AcquireError::Format { format: lock.format, concurrency: location.concurrency });
     }
-    // kured counts entries, expired ones too until the list is full: with as many of ours as there are slots none is
-    // ever free, whoever of the others leaves.
+    // kured counts all entries, including expired ones until the list is full. With one maint entry per slot, no slot
+    // becomes free when another holder leaves.
     let missing = location.concurrency.saturating_sub(owned(&lock));
     if missing == 0 {
         return Ok(None);
@@ -119,7 +120,7 @@ pub fn take(
     Ok(Some(value.to_string()))
 }
 
-/// Whether no kured can take the lock, thanks to our entries.
+/// Whether the run's entries prevent every kured from taking the lock.
 #[must_use]
 pub fn is_taken(location: &LockLocation, node: &str, maintenance: &str) -> bool {
     let Ok(Some(lock)) = read(location) else { return false };
@@ -130,11 +131,11 @@ pub fn is_taken(location: &LockLocation, node: &str, maintenance: &str) -> bool 
     }
 }
 
-/// The lock without our entries, as (changed, value): the value is none where the annotation is to go, as kured itself
-/// does in the single format.
+/// Removes the run's entries. Returns whether the lock changed, and its new value. `None` deletes the annotation, as
+/// kured does in the single format.
 ///
 /// # Errors
-/// If it cannot be understood.
+/// The lock is malformed.
 pub fn release(location: &LockLocation, node: &str, maintenance: &str) -> Result<(bool, Option<String>), LockError> {
     let Some(mut lock) = read(location)? else { return Ok((false, None)) };
     let before = lock.entries.len();
@@ -143,10 +144,11 @@ pub fn release(location: &LockLocation, node: &str, maintenance: &str) -> Result
     Ok((lock.entries.len() != before, (!text.is_empty()).then_some(text)))
 }
 
-/// The value in which every entry of the node says that it was cordoned before; none where they all do.
+/// Marks every entry of the node as already cordoned, so that kured does not uncordon it. Returns the new value, or
+/// `None` if nothing changes.
 ///
 /// # Errors
-/// If it cannot be understood.
+/// The lock is malformed.
 pub fn keep_cordon(location: &LockLocation, node: &str) -> Result<Option<String>, LockError> {
     let Some(mut lock) = read(location)? else { return Ok(None) };
     let mut changed = false;
@@ -157,7 +159,7 @@ pub fn keep_cordon(location: &LockLocation, node: &str) -> Result<Option<String>
     Ok(changed.then(|| lock.to_text()))
 }
 
-/// One of our entries.
+/// Builds a maint entry.
 fn entry(node: &str, maintenance: &str, now: Timestamp, slot: Option<usize>) -> Value {
     let name = slot.map_or_else(|| format!("{PREFIX}{node}"), |slot| format!("{PREFIX}{node}:{slot}"));
     serde_json::json!({
@@ -210,24 +212,24 @@ mod tests {
             (
                 "garbage",
                 lock_location(Some("worker1"), 1),
-                "kured's lock is no JSON: expected value at line 1 column 1",
+                "kured's lock is not valid JSON: expected value at line 1 column 1",
             ),
             (
                 "multi under 1",
                 lock_location(Some(&multi), 1),
-                "kured's lock has the format of --concurrency 2 and more, and kured runs with 1",
+                "kured's lock is in the format for --concurrency 2 or more, but kured runs with 1",
             ),
             (
                 "single under 2",
                 lock_location(Some(NODE), 2),
-                "kured's lock has the format of --concurrency 1, and kured runs with 2",
+                "kured's lock is in the format for --concurrency 1, but kured runs with 2",
             ),
         ];
         for (row, location, expected) in rows {
             assert_eq!(take(&location, "worker2", "u-1", now()).expect_err(row).to_string(), expected, "{row}");
             assert!(!is_taken(&location, "worker2", "u-1"), "{row}");
         }
-        // A node that holds one of two slots keeps it; no slot is left, and none is when it leaves.
+        // A node keeps its slot. maint adds an entry for each slot, so none is free after the node leaves.
         let taken = take(&lock_location(Some(&multi), 2), "worker2", "u-1", now()).expect("a slot").expect("a change");
         let lock = Lock::parse(&taken).expect("a lock");
         assert_eq!(lock.entries.iter().filter(|entry| owner_of(entry).is_some()).count(), 2);

@@ -1,4 +1,4 @@
-//! What a lock says to a person: who is in it, and what kured does with it as it is.
+//! Describes a lock for the user: its holders, and what kured will do with it.
 
 use std::collections::BTreeSet;
 
@@ -9,16 +9,16 @@ use super::hold::{is_maint_entry, node_of, owner_of};
 use super::lock::{Entry, Format, Lock, LockError, MANUAL};
 use crate::facts::Maintenance;
 
-/// A lock as it is.
+/// The observed state of a lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedLock {
-    /// Its format; none where there is no annotation, or it cannot be read.
+    /// The format, or `None` if the annotation is missing or malformed.
     pub format: Option<Format>,
-    /// Why it cannot be read.
+    /// The parse error, if the lock is malformed.
     pub parse_error: Option<LockError>,
-    /// Who is in it, in order.
+    /// The holders, in order.
     pub holders: Vec<Holder>,
-    /// What kured does with it, a sentence without a full stop.
+    /// What kured will do with the lock, as a sentence without a period.
     pub consequence: String,
 }
 
@@ -27,24 +27,24 @@ pub struct ObservedLock {
 pub struct Holder {
     /// `nodeID`
     pub name: String,
-    /// Whether there is such a node.
+    /// Whether a node with this name exists.
     pub node_exists: bool,
-    /// Whether kured takes it for expired.
+    /// Whether kured considers the entry expired.
     pub expired: bool,
-    /// When it was taken, where that is told.
+    /// When the entry was created, if recorded.
     pub created: Option<Timestamp>,
-    /// `TTL` in seconds; 0 for never.
+    /// `TTL` in seconds. 0 means no expiry.
     pub ttl_seconds: i64,
-    /// What it says of the node's cordon before kured came.
+    /// Whether the node was cordoned before kured took the lock.
     pub unschedulable: Option<bool>,
-    /// It is one of maint's own.
+    /// Whether maint wrote the entry.
     pub is_maint: bool,
-    /// The record that it belongs to, where it is one of ours and the record is there.
+    /// The name and phase of the owning Maintenance, if maint wrote the entry and the Maintenance exists.
     pub record: Option<String>,
 }
 
 impl Holder {
-    /// Neither a node's, nor ours, nor a person's: of a node that is gone.
+    /// Whether the entry belongs to a deleted node, and not to an existing node, maint or a manual lock.
     #[must_use]
     pub fn is_orphaned(&self) -> bool {
         !self.node_exists && !self.is_maint && self.name != MANUAL
@@ -69,7 +69,7 @@ impl Holder {
     }
 }
 
-/// Looks at a lock.
+/// Inspects a lock.
 #[must_use]
 pub fn inspect_lock(
     location: &LockLocation,
@@ -81,7 +81,7 @@ pub fn inspect_lock(
         None => None,
         Some(Ok(lock)) => Some(lock),
         Some(Err(error)) => {
-            let consequence = "kured cannot read it: no node gets the lock, and no node reboots".to_owned();
+            let consequence = "kured cannot parse the lock, so no node can take it or reboot".to_owned();
             return ObservedLock { format: None, parse_error: Some(error), holders: Vec::new(), consequence };
         }
     };
@@ -94,40 +94,48 @@ pub fn inspect_lock(
 fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder]) -> String {
     let slots = location.concurrency;
     let Some(lock) = lock else {
-        return "it is free: the next kured that asks and hears go takes it".to_owned();
+        return "the lock is free; the next kured that maint allows takes it".to_owned();
     };
     match (lock.format, slots > 1) {
         (Format::Multi, false) => {
-            return "it is a list and kured runs with --concurrency 1: no kured ever takes it, without a word"
+            return "the lock is a list but kured runs with --concurrency 1, so every kured silently fails to take it"
                 .to_owned();
         }
         (Format::Single, true) => {
             return format!(
-                "it is a single lock and kured runs with --concurrency {slots}: the next kured writes it over"
+                "the lock is a single entry but kured runs with --concurrency {slots}, so the next kured \
+                 overwrites it"
             );
         }
         (Format::Single, false) => {}
         (Format::Multi, true) => return multi_consequence(slots, holders),
     }
     match holders.first() {
-        None => "it is free: the next kured that asks and hears go takes it".to_owned(),
+        None => "the lock is free; the next kured that maint allows takes it".to_owned(),
         Some(one) if one.expired => {
-            format!("it has expired: the next kured that hears go takes it, and kured on {} finds it gone", one.name)
+            format!("the lock has expired; the next kured that maint allows takes it from {}", one.name)
         }
         Some(one) if one.is_maint => match &one.record {
             Some(record) => {
                 let name = record.split(' ').next().unwrap_or(record);
-                format!("maint gives it back when that run is over, and all others wait: maint show {name}")
+                format!("all other nodes wait until the run ends and maint releases the lock; see: maint show {name}")
             }
-            None => format!("nobody gives it back, and all wait: maint lock release --holder {} --yes", one.name),
+            None => format!(
+                "no run owns the lock, so all nodes wait; release it with: maint lock release --holder {} --yes",
+                one.name
+            ),
         },
         Some(one) if one.node_exists => {
-            format!("kured on {} goes on with its reboot, or gives it back when it starts; all others wait", one.name)
+            format!(
+                "kured on {} continues its reboot, or releases the lock when it starts; all other nodes wait",
+                one.name
+            )
         }
         Some(one) if one.ttl_seconds > 0 => {
-            format!("nobody goes on with it; all wait until it expires ({} s)", one.ttl_seconds)
+            let ttl = crate::text::duration(one.ttl_seconds);
+            format!("no kured will release the lock, so all nodes wait until it expires (TTL {ttl})")
         }
-        Some(_) => "nobody goes on with it, and all wait until it is taken away".to_owned(),
+        Some(_) => "no kured will release the lock, so all nodes wait until it is removed".to_owned(),
     }
 }
 
@@ -138,19 +146,20 @@ fn multi_consequence(slots: usize, holders: &[Holder]) -> String {
     let active = match on.len() {
         0 => String::new(),
         _ => format!(
-            "kured on {} goes on, or gives its slot back when it starts; ",
+            "kured on {} continues its reboot, or releases its slot when it starts; ",
             on.into_iter().collect::<Vec<_>>().join(", ")
         ),
     };
-    // Expired entries count until the list is full, and are dropped then.
+    // Expired entries count until the list is full. kured then drops them.
     let free = slots.saturating_sub(holders.len());
     let room = match (free, expired) {
-        (0, 0) => "no slot is free, and all others wait".to_owned(),
+        (0, 0) => "no slot is free, so all other nodes wait".to_owned(),
         (0, _) => format!(
-            "the list is full, and the next kured that hears go drops {expired} expired entries and takes a slot"
+            "the list is full; the next kured that maint allows drops {expired} expired {} and takes a slot",
+            crate::text::plural(expired, "entry", "entries")
         ),
-        (1, _) => "the next kured that hears go takes the last slot".to_owned(),
-        (free, _) => format!("the next {free} kureds that hear go take a slot each"),
+        (1, _) => "the next kured that maint allows takes the last slot".to_owned(),
+        (free, _) => format!("the next {free} kured pods that maint allows each take a slot"),
     };
     format!("{active}{room}")
 }
@@ -171,25 +180,36 @@ mod tests {
             (entry("worker1", 0), entry("old", 0), entry("worker1", 1), r#"{"nodeID":"manual"}"#);
         let list = |entries: &[&str]| format!(r#"{{"maxOwners":2,"locks":[{}]}}"#, entries.join(","));
         let rows: [(&str, Option<String>, usize, &str); 14] = [
-            ("free", None, 1, "it is free: the next kured"),
-            ("held", Some(held.clone()), 1, "kured on worker1 goes on with its reboot"),
-            ("a ghost", Some(orphan.clone()), 1, "nobody goes on with it, and all wait until it is taken away"),
-            ("a ghost that expires", Some(entry("old", 86_400_000_000_000)), 1, "all wait until it expires (86400 s)"),
-            ("expired", Some(old.clone()), 1, "it has expired: the next kured that hears go takes it"),
-            ("manual", Some(manual.to_owned()), 1, "nobody goes on with it"),
-            ("S9: a list under 1", Some(list(&[])), 1, "no kured ever takes it, without a word"),
-            ("S8: single under 2", Some(manual.to_owned()), 2, "the next kured writes it over"),
-            ("S12: garbage", Some("held by anna".to_owned()), 1, "kured cannot read it"),
-            ("an empty list", Some(list(&[])), 2, "the next 2 kureds that hear go take a slot each"),
+            ("free", None, 1, "the lock is free; the next kured"),
+            ("held", Some(held.clone()), 1, "kured on worker1 continues its reboot"),
+            (
+                "an orphaned entry",
+                Some(orphan.clone()),
+                1,
+                "no kured will release the lock, so all nodes wait until it is removed",
+            ),
+            (
+                "an orphaned entry with a TTL",
+                Some(entry("old", 86_400_000_000_000)),
+                1,
+                "all nodes wait until it expires (TTL ",
+            ),
+            ("expired", Some(old.clone()), 1, "the lock has expired; the next kured that maint allows takes it"),
+            ("manual", Some(manual.to_owned()), 1, "no kured will release the lock"),
+            ("a list with concurrency 1", Some(list(&[])), 1, "every kured silently fails to take it"),
+            ("a single entry with concurrency 2", Some(manual.to_owned()), 2, "the next kured overwrites it"),
+            ("malformed", Some("held by anna".to_owned()), 1, "kured cannot parse the lock"),
+            ("an empty list", Some(list(&[])), 2, "the next 2 kured pods that maint allows each take a slot"),
             (
                 "one slot",
                 Some(list(&[&held])),
                 2,
-                "kured on worker1 goes on, or gives its slot back when it starts; the next kured that hears go takes the last slot",
+                "kured on worker1 continues its reboot, or releases its slot when it starts; the next kured \
+                 that maint allows takes the last slot",
             ),
-            ("full", Some(list(&[&held, &orphan])), 2, "no slot is free, and all others wait"),
-            ("full of what expired", Some(list(&[&old, &orphan])), 2, "drops 1 expired entries"),
-            ("a node twice", Some(list(&[&held, &held])), 2, "kured on worker1 goes on, or"),
+            ("full", Some(list(&[&held, &orphan])), 2, "no slot is free, so all other nodes wait"),
+            ("full, with an expired entry", Some(list(&[&old, &orphan])), 2, "drops 1 expired entry"),
+            ("a node twice", Some(list(&[&held, &held])), 2, "kured on worker1 continues its reboot, or"),
         ];
         let nodes = BTreeSet::from(["worker1", "worker2"]);
         for (row, text, concurrency, expected) in rows {

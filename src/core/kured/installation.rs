@@ -1,4 +1,4 @@
-//! kured as it is installed: each DaemonSet that runs it, with its pods.
+//! kured installations: each DaemonSet that runs kured, and its pods.
 
 use super::flags::Flags;
 use super::location::{container_of, kured_container};
@@ -9,7 +9,7 @@ use crate::facts::{DaemonSet, KuredPod};
 pub struct Installation<'a> {
     /// The DaemonSet.
     pub daemon_set: &'a DaemonSet,
-    /// What its template says; what runs may be older.
+    /// The flags in its pod template. Running pods may have older flags.
     pub template: Flags,
 }
 
@@ -31,7 +31,7 @@ impl Installation<'_> {
     }
 }
 
-/// The pods of a DaemonSet that have not ended, in the order given.
+/// The unfinished pods of a DaemonSet, in the order given.
 pub fn pods_of<'a>(daemon_set: &'a DaemonSet, pods: &'a [&'a KuredPod]) -> impl Iterator<Item = &'a KuredPod> {
     let (namespace, name) = (&daemon_set.metadata.namespace, &daemon_set.metadata.name);
     pods.iter().copied().filter(move |pod| {
@@ -42,7 +42,7 @@ pub fn pods_of<'a>(daemon_set: &'a DaemonSet, pods: &'a [&'a KuredPod]) -> impl 
 }
 
 impl KuredPod {
-    /// What its kured was started with; none if no container of it runs kured.
+    /// The flags of the pod's kured container, or `None` if it has none.
     #[must_use]
     pub fn flags(&self) -> Option<Flags> {
         container_of(&self.containers).map(|container| Flags::of(container, self.node_name.as_deref()))

@@ -1,5 +1,4 @@
-//! What is wrong with a running kured's flags, one piece of advice each: the gate asks it for one node, the doctor for
-//! all of them.
+//! Checks kured's version and flags for problems. The gate checks one node, and `maint doctor` checks all nodes.
 
 use jiff::Timestamp;
 
@@ -13,27 +12,27 @@ use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Container, Facts, Observation};
 
-/// One thing that is wrong.
+/// A problem with a kured's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConfigIssue {
     /// Warn, unknown or block.
     pub status: Status,
-    /// The reason.
+    /// The reason code.
     pub reason: Reason,
-    /// What kured does, to go behind `kured on worker2`.
+    /// The problem, phrased to follow `kured on worker2`.
     pub description: String,
-    /// Which flag; none where it is the image.
+    /// The flag concerned, or `None` for a problem with the image.
     pub flag: Option<Flag>,
-    /// Its value.
+    /// The actual value.
     pub value: String,
-    /// What would be fine.
+    /// The expected value.
     pub expected: String,
 }
 
-/// The oldest version whose ways are known.
+/// The oldest supported version.
 const OLDEST: Version = Version::of(1, 10, 0);
 
-/// Judges the flags of the kured on a node.
+/// Checks the flags of the kured on one node.
 #[must_use]
 pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp) -> Vec<ConfigIssue> {
     let mut issues = Vec::new();
@@ -46,7 +45,7 @@ pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp
     for problem in flags.general_problems.iter().filter(|problem| problem.flag != ALL_FLAGS) {
         issues.push(ConfigIssue { status: Status::Warn, ..unreadable(problem) });
     }
-    // Where one thing hides every flag, it is told once.
+    // Report a problem that affects all flags only once.
     let mut seen = std::collections::BTreeSet::new();
     issues.retain(|issue| {
         let hidden = issue.reason == Reason::KuredSettingUnreadable
@@ -60,14 +59,14 @@ fn unreadable(problem: &FlagProblem) -> ConfigIssue {
     ConfigIssue {
         status: Status::Unknown,
         reason: Reason::KuredSettingUnreadable,
-        description: format!("has a flag that cannot be read: {problem}"),
+        description: format!("has an unreadable flag: {problem}"),
         flag: problem.flag.parse().ok(),
-        value: if problem.value.is_empty() { "not known".to_owned() } else { problem.value.clone() },
-        expected: "a value in the arguments of the container".to_owned(),
+        value: if problem.value.is_empty() { "unknown".to_owned() } else { problem.value.clone() },
+        expected: "a literal value in the container's arguments".to_owned(),
     }
 }
 
-/// The value of a flag; where it cannot be read, that is what is wrong.
+/// Returns the flag's value, or records why it is unreadable.
 fn read<T>(value: Result<T, FlagProblem>, issues: &mut Vec<ConfigIssue>) -> Option<T> {
     value.map_err(|problem| issues.push(unreadable(&problem))).ok()
 }
@@ -80,21 +79,24 @@ fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
         Err(unknown) => push(
             Status::Unknown,
             Reason::KuredVersionUnknown,
-            format!("is of an unknown version: {unknown}"),
+            format!("has an unknown version: {unknown}"),
             unknown.image.clone(),
             "a tag such as 1.23.0",
         ),
         Ok(version) if version.locks_before_query() => push(
             Status::Block,
             Reason::KuredVersionUnsupported,
-            format!("is {version}, which takes its lock before it asks: a node that is told no keeps it (kured#792)"),
+            format!(
+                "is version {version}, which takes its lock before it queries maint and keeps it when denied \
+                 (kured#792)"
+            ),
             version.to_string(),
             "1.16.2 or newer",
         ),
         Ok(version) if !version.is_first_generation() || *version < OLDEST => push(
             Status::Block,
             Reason::KuredVersionUnsupported,
-            format!("is {version}, whose ways are not known"),
+            format!("is version {version}, which maint does not support"),
             version.to_string(),
             "1.16.2 to 1.23.0",
         ),
@@ -104,7 +106,7 @@ fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
             push(
                 Status::Warn,
                 Reason::KuredSettingRisky,
-                format!("is {version}, newer than {}, the newest whose ways are known", Version::LATEST_SUPPORTED),
+                format!("is version {version}, newer than the latest supported version {}", Version::LATEST_SUPPORTED),
                 version.to_string(),
                 "1.16.2 to 1.23.0",
             );
@@ -115,7 +117,7 @@ fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
             push(
                 Status::Warn,
                 Reason::KuredSettingRisky,
-                format!("is {version}, which with --concurrency above 1 uncordons its node whatever its lock says"),
+                format!("is version {version}, which always uncordons its node if --concurrency is above 1"),
                 version.to_string(),
                 "1.16.2 or newer",
             );
@@ -124,17 +126,17 @@ fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
     }
 }
 
-/// The URL that kured should ask, for people.
+/// The `--prometheus-url` that kured should use.
 fn expected_url(settings: &Settings) -> String {
     format!("http://maint.{}/kured/$(KURED_NODE_ID)", settings.namespace)
 }
 
-/// Whether a URL of kured leads to us, with this node's name in it.
+/// Checks that a `--prometheus-url` points to maint and names this node.
 ///
 /// # Errors
-/// Why not, to go behind `--prometheus-url is ...: `.
+/// Returns a description of what is wrong with the URL.
 pub fn validate_url(url: &str, node: &str, settings: &Settings) -> Result<(), String> {
-    let (scheme, rest) = url.split_once("://").ok_or("it is no URL")?;
+    let (scheme, rest) = url.split_once("://").ok_or("invalid URL")?;
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
     let namespace = &settings.namespace;
@@ -144,27 +146,26 @@ pub fn validate_url(url: &str, node: &str, settings: &Settings) -> Result<(), St
     match scheme {
         "http" => {}
         "https" if configured => {}
-        "https" => return Err(format!("{host} does not speak https, or is not in [kured] hosts")),
-        _ => return Err("it is no http URL".to_owned()),
+        "https" => return Err(format!("{host} does not serve https, or is not listed in [kured] hosts")),
+        _ => return Err("the scheme must be http or https".to_owned()),
     }
     if !in_cluster && !configured {
-        return Err(format!("{host} is not maint (another name of it belongs into [kured] hosts)"));
+        return Err(format!("{host} is not maint (if it is, add it to [kured] hosts)"));
     }
     match path.trim_end_matches('/').split_once('/') {
         Some(("kured", name)) if name == node => Ok(()),
         Some(("kured", name)) if name.contains("$(") => {
-            Err(format!("{name} was not expanded, since the container has no such variable"))
+            Err(format!("{name} was not expanded, because the container does not define that variable"))
         }
-        Some(("kured", name)) => Err(format!("it names {name}, so that kured hears what is meant for that node")),
+        Some(("kured", name)) => Err(format!("it names node {name}, so kured gets the responses for that node")),
         _ => Err("its path is not /kured/$(KURED_NODE_ID)".to_owned()),
     }
 }
 
-/// Whether every kured asks us, by the templates of its DaemonSets. False where kured is not installed or could not be
-/// read.
+/// Whether every kured DaemonSet template queries maint. Returns false if kured is not installed or cannot be read.
 #[must_use]
 pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
-    // The name that the kubelet would put in for the node; a name with a `/` is no node's.
+    // A placeholder for the node name that the kubelet would substitute.
     const NODE: &str = "a-node";
     let queries_maint = |container: &Container| {
         let url = Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl);
@@ -174,8 +175,8 @@ pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
         && facts.daemon_sets.good().filter_map(kured_container).all(queries_maint)
 }
 
-/// Whether a kured may drop alerts by name before it counts them, whatever its pattern: with `--alert-filter-match-only`
-/// it means the opposite. True also where that could not be read.
+/// Whether any kured may filter alerts by name, regardless of the pattern or of `--alert-filter-match-only`. Returns
+/// true if the flags cannot be read.
 #[must_use]
 pub fn filters_alerts(facts: &Facts) -> bool {
     let filters = |container: &Container| {
@@ -198,19 +199,19 @@ fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<
     };
     if let Some(url) = read(flags.text(Flag::PrometheusUrl), issues) {
         if url.is_empty() {
-            let description = "asks nobody before it reboots: --prometheus-url is not set".to_owned();
+            let description = "reboots without querying maint: --prometheus-url is not set".to_owned();
             issues.push(block(Flag::PrometheusUrl, description, "not set".to_owned(), expected_url(settings)));
         } else if let Err(why) = validate_url(&url, node, settings) {
-            let description = format!("asks somebody else before it reboots: --prometheus-url is {url}: {why}");
+            let description = format!("does not query maint correctly at --prometheus-url {url}: {why}");
             issues.push(block(Flag::PrometheusUrl, description, url, expected_url(settings)));
         }
     }
-    // The name under which it takes the lock.
+    // kured takes the lock under this name.
     if let Some(name) = read(flags.text(Flag::NodeId), issues)
         && name != node
     {
-        let shown = if name.is_empty() { "nothing".to_owned() } else { name.clone() };
-        let description = format!("calls itself {shown} in its lock: KURED_NODE_ID is not the name of its node");
+        let shown = if name.is_empty() { "an empty name".to_owned() } else { name.clone() };
+        let description = format!("takes its lock as {shown}: KURED_NODE_ID must be the name of its node");
         issues.push(block(
             Flag::NodeId,
             description,
@@ -226,7 +227,7 @@ fn check_alert_filter(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
     else {
         return;
     };
-    // Without the flag there is no filter; one that was set to nothing matches every name.
+    // Without the flag there is no filter, but an explicitly empty filter matches every name.
     if flags.origin(Flag::AlertFilterRegexp) == super::flags::Origin::Default {
         return;
     }
@@ -242,20 +243,29 @@ fn check_alert_filter(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
     match filter::matches(&expression) {
         Err(why) => issues.push(issue(
             Status::Unknown,
-            format!("has an alert filter that cannot be judged: --alert-filter-regexp is `{expression}`: {}", why.replace('\n', " ")),
+            format!(
+                "has an alert filter that maint cannot evaluate: --alert-filter-regexp `{expression}`: {}",
+                why.replace('\n', " ")
+            ),
             "no filter",
         )),
         Ok(Matches::None) if !only => {}
         Ok(Matches::All) if only => {}
         Ok(_) if only => issues.push(issue(
             Status::Block,
-            format!("overlooks our no: --alert-filter-match-only counts only alerts that match `{expression}`, and ours begin with `{prefix}`"),
-            "no filter, or one that matches every name that begins so: ^maint: ",
+            format!(
+                "can ignore maint's denials: --alert-filter-match-only counts only alerts that match \
+                 `{expression}`, and maint's start with `{prefix}`"
+            ),
+            "no filter, or one that matches all of maint's alerts: ^maint: ",
         )),
         Ok(_) => issues.push(issue(
             Status::Block,
-            format!("overlooks our no: --alert-filter-regexp `{expression}` matches names that begin with `{prefix}`"),
-            "no filter, or one that cannot match: ^RebootRequired$",
+            format!(
+                "can ignore maint's denials: --alert-filter-regexp `{expression}` matches names that start with \
+                 `{prefix}`"
+            ),
+            "no filter, or one that cannot match maint's alerts: ^RebootRequired$",
         )),
     }
 }
@@ -269,20 +279,20 @@ fn check_period(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue
             status: Status::Block,
             reason: Reason::KuredPeriodTooLong,
             description: format!(
-                "asks every {} only: a run waits {} s at the hand-over and needs three questions in that time",
+                "queries only every {}, but a run needs three queries within the hand-over timeout of {}",
                 flags.format_value(Flag::Period),
-                settings.run.handover_timeout_seconds
+                crate::text::duration(settings.run.handover_timeout_seconds)
             ),
             flag: Some(Flag::Period),
             value: flags.format_value(Flag::Period),
             expected: format!("<= {longest}s"),
         });
     }
-    // Read here, judged with the lock itself.
+    // Only check that the flag is readable. Its value is checked together with the lock.
     let _ = read(flags.int(Flag::Concurrency), issues);
 }
 
-/// What stops no run and makes one less safe.
+/// Warns about flags that do not block a run but make it less safe.
 fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
     let warn = |flag: Flag, description: String, expected: &str| ConfigIssue {
         status: Status::Warn,
@@ -296,7 +306,7 @@ fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<Config
         && ttl > 0
     {
         let description = format!(
-            "lets others take its lock after {}, whatever has become of its node (--lock-ttl)",
+            "lets its lock expire after {}, even if its node has not recovered (--lock-ttl)",
             flags.format_value(Flag::LockTtl)
         );
         issues.push(warn(Flag::LockTtl, description, "0"));
@@ -304,11 +314,11 @@ fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<Config
     if let Some(timeout) = read(flags.nanoseconds(Flag::DrainTimeout), issues)
         && timeout <= 0
     {
-        let description = "never gives a drain up (--drain-timeout 0)".to_owned();
+        let description = "has no drain timeout (--drain-timeout 0)".to_owned();
         issues.push(warn(Flag::DrainTimeout, description, "15m"));
     }
     if read(flags.bool(Flag::ForceReboot), issues) == Some(true) {
-        issues.push(warn(Flag::ForceReboot, "reboots although its drain failed (--force-reboot)".to_owned(), "false"));
+        issues.push(warn(Flag::ForceReboot, "reboots even if its drain fails (--force-reboot)".to_owned(), "false"));
     }
     if let Some(delay) = read(flags.nanoseconds(Flag::LockReleaseDelay), issues)
         && delay > 0
@@ -322,9 +332,10 @@ fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<Config
     let selectors = read(flags.list(Flag::BlockingPodSelector), issues).unwrap_or_default();
     if !selectors.is_empty() {
         let description = format!(
-            "does not act on our go while pods with {} are on its node (--blocking-pod-selector); a run then gives up after {} s",
+            "ignores a grant while pods that match {} are on its node (--blocking-pod-selector); the run \
+                 then times out after {}",
             selectors.join(" or "),
-            settings.run.handover_timeout_seconds
+            crate::text::duration(settings.run.handover_timeout_seconds)
         );
         issues.push(warn(Flag::BlockingPodSelector, description, "none"));
     }
@@ -339,7 +350,7 @@ fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut
         description,
         flag: Some(Flag::StartTime),
         value: window.description().to_owned(),
-        expected: "open whenever maint may act; best without a window of its own".to_owned(),
+        expected: "no kured window, or one that covers all of maint's windows".to_owned(),
     };
     let Some(closes) = window.closes_at(now) else {
         let next = window.opens_at(now).map_or_else(|| "never".to_owned(), |at| format!("at {at}"));
@@ -351,17 +362,19 @@ fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut
     let left = closes.duration_since(now).as_secs();
     if left < needed {
         let description = format!(
-            "leaves its own window, {}, in {left} s; a drain and the hand-over may take {needed} s{mistake}",
-            window.description()
+            "closes its own window, {}, in {}, but the drain and hand-over may take {}{mistake}",
+            window.description(),
+            crate::text::duration(left),
+            crate::text::duration(needed)
         );
         issues.push(issue(Status::Warn, description));
     } else if !mistake.is_empty() {
-        issues.push(issue(Status::Warn, format!("has a window that is not what it looks like{mistake}")));
+        issues.push(issue(Status::Warn, format!("has a misleading window{mistake}")));
     }
 }
 
-/// Whether Flux would strip the lock's annotation: on an object of Flux, whoever set a field by kubectl loses it at the
-/// next reconciliation (kustomize-controller removes fields owned by managers that begin with `kubectl`).
+/// Returns the Flux label and the field manager if Flux would remove the lock annotation. At each reconciliation,
+/// kustomize-controller removes fields whose manager starts with `kubectl`.
 #[must_use]
 pub fn flux_strips_lock<'a>(daemon_set: &'a crate::facts::DaemonSet, key: &str) -> Option<(&'a str, &'a str)> {
     let label =

@@ -1,4 +1,4 @@
-//! Where kured's lock is.
+//! Locates kured's locks from the flags of its DaemonSets.
 
 use super::flag::Flag;
 use super::flags::{FlagProblem, Flags, Origin};
@@ -6,7 +6,7 @@ use super::lock::{Format, Lock};
 use crate::api::names::ANNOTATION_KURED_LOCK;
 use crate::facts::{Container, DaemonSet, Facts, Item, Observation, OwnerReference, Pod};
 
-/// A lock of kured: the annotation of one DaemonSet.
+/// The location and current value of a kured lock, which is an annotation on a DaemonSet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockLocation {
     /// Namespace of the DaemonSet (`--ds-namespace`).
@@ -15,36 +15,35 @@ pub struct LockLocation {
     pub name: String,
     /// The annotation's key (`--lock-annotation`).
     pub key: String,
-    /// Its value; none while it is free in the single format, or was never taken.
+    /// The annotation's value. `None` if the lock was never taken, or is free in the single format.
     pub text: Option<String>,
-    /// `--concurrency`: nodes that may hold it at a time. Above 1 the lock has the multi format.
+    /// `--concurrency`: how many nodes may hold the lock at once. Above 1, the lock has the multi format.
     pub concurrency: usize,
-    /// `--period`, in seconds: how often kured looks whether its node wants a reboot. The longest of those that share
-    /// the lock.
+    /// `--period` in seconds: how often kured checks whether its node needs a reboot. For a shared lock, this is the
+    /// longest period.
     pub period_seconds: i64,
-    /// `--reboot-sentinel-command`: with it kured never looks at the file.
+    /// `--reboot-sentinel-command`. If it is set, kured ignores the sentinel file.
     pub sentinel_command: Option<String>,
-    /// Its own window is not limited: neither days nor times are set.
+    /// Whether kured has no window of its own, because no days or times are set.
     pub always_open: bool,
-    /// Namespace and name of the DaemonSets whose pods take this lock: the one that carries it where it runs kured
-    /// itself, and every other whose `--ds-name` points there.
+    /// Namespace and name of each DaemonSet whose pods take this lock.
     pub runners: Vec<(String, String)>,
 }
 
 impl LockLocation {
-    /// `DaemonSet namespace/name`, for people.
+    /// Formats the object as `DaemonSet namespace/name`.
     #[must_use]
     pub fn object(&self) -> String {
         format!("DaemonSet {}/{}", self.namespace, self.name)
     }
 
-    /// Whether it is the same annotation of the same object.
+    /// Whether the lock is this annotation on this DaemonSet.
     #[must_use]
     pub fn is_at(&self, namespace: &str, name: &str, key: &str) -> bool {
         self.namespace == namespace && self.name == name && self.key == key
     }
 
-    /// Whether the pod is one of the kureds that take this lock: a DaemonSet of theirs controls it.
+    /// Whether the pod belongs to a DaemonSet that takes this lock.
     #[must_use]
     pub fn is_taken_by(&self, pod: &Pod) -> bool {
         let Some(OwnerReference { kind, name: owner, .. }) = &pod.controller else { return false };
@@ -52,7 +51,7 @@ impl LockLocation {
         kind == "DaemonSet" && self.runners.iter().any(of)
     }
 
-    /// Whether the lock's format is the one that `--concurrency` reads; a free or unreadable one fits.
+    /// Whether the lock's format matches `--concurrency`. True for a free or malformed lock.
     #[must_use]
     pub fn format_matches(&self) -> bool {
         let lock = self.text.as_deref().and_then(|text| Lock::parse(text).ok());
@@ -60,40 +59,40 @@ impl LockLocation {
     }
 }
 
-/// What is known of kured's locks.
+/// The result of searching for kured's locks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LockLocations {
     /// No DaemonSet runs kured.
     NotInstalled,
-    /// The DaemonSets could not be read, or one that runs kured could not be understood.
+    /// The DaemonSets could not be read, or one that may run kured is malformed.
     Unreadable(String),
-    /// Here they are, in the order of namespace and name; never empty.
+    /// The locks, sorted by namespace and name. Never empty.
     Found(Vec<LockLocation>),
 }
 
-/// Finds kured's locks. The facts must be as fresh as the decision needs; age is the caller's.
+/// Finds kured's locks. The caller must ensure that the facts are fresh enough.
 #[must_use]
 pub fn find_locks(facts: &Facts) -> LockLocations {
     let items = match &facts.daemon_sets {
         Observation::Known { value, .. } => value,
         Observation::Absent { .. } => return LockLocations::NotInstalled,
         Observation::Failed { detail, .. } => {
-            return LockLocations::Unreadable(format!("the DaemonSets could not be read: {detail}"));
+            return LockLocations::Unreadable(format!("cannot read DaemonSets: {detail}"));
         }
-        Observation::NotAsked => return LockLocations::Unreadable("the DaemonSets were not asked for".to_owned()),
+        Observation::NotAsked => return LockLocations::Unreadable("DaemonSets were not read".to_owned()),
     };
     let mut daemon_sets = Vec::new();
     for item in items {
         match item {
             Item::Good(daemon_set) => daemon_sets.push(daemon_set),
             // It may be kured's.
-            Item::Malformed(bad) => return LockLocations::Unreadable(format!("{} cannot be understood", bad.object)),
+            Item::Malformed(bad) => return LockLocations::Unreadable(format!("{} is malformed", bad.object)),
         }
     }
     find_locks_in(&daemon_sets)
 }
 
-/// The same from DaemonSets that are all that there are.
+/// Like [`find_locks`], for a complete list of DaemonSets.
 #[must_use]
 pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
     let mut found: Vec<LockLocation> = Vec::new();
@@ -109,7 +108,8 @@ pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
                 match found.iter_mut().find(|known| known.is_at(&location.namespace, &location.name, &location.key)) {
                     Some(known) if known.concurrency != location.concurrency => {
                         return LockLocations::Unreadable(format!(
-                            "kureds that share the lock on {} run with --concurrency {} and {}",
+                            "the kured DaemonSets that share the lock on {} use different --concurrency values: \
+                             {} and {}",
                             location.object(),
                             known.concurrency,
                             location.concurrency
@@ -131,17 +131,17 @@ pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
     }
     found.sort_by(|a, b| (&a.namespace, &a.name, &a.key).cmp(&(&b.namespace, &b.name, &b.key)));
     match dangling {
-        // That kured finds no lock and reboots nothing; with others beside it theirs are what counts.
+        // Such a kured cannot take a lock and never reboots. It is ignored if other locks exist.
         Some(name) if found.is_empty() => LockLocations::Unreadable(format!(
-            "the DaemonSet that --ds-namespace and --ds-name of DaemonSet {name} point at does not exist"
+            "--ds-namespace and --ds-name of DaemonSet {name} refer to a DaemonSet that does not exist"
         )),
         None if found.is_empty() => LockLocations::NotInstalled,
         _ => LockLocations::Found(found),
     }
 }
 
-/// Every annotation that is a lock or may be one: under the key of any kured, on any DaemonSet. With the flags that
-/// could not be read, so that a lock under their key would be overlooked.
+/// Finds every annotation on any DaemonSet whose key any kured uses for its lock. Also returns the unreadable
+/// `--lock-annotation` flags, whose locks may be missed.
 #[must_use]
 pub fn lock_annotations<'a>(
     daemon_sets: &[&'a DaemonSet],
@@ -166,13 +166,13 @@ pub fn lock_annotations<'a>(
     (daemon_sets.iter().flat_map(of).collect(), problems)
 }
 
-/// The container that runs kured: its program or, where the image's own program runs, its image.
+/// The DaemonSet's kured container, identified by its command or else by its image.
 #[must_use]
 pub fn kured_container(daemon_set: &DaemonSet) -> Option<&Container> {
     container_of(&daemon_set.containers)
 }
 
-/// The container among several that runs kured.
+/// Finds the kured container in a list.
 #[must_use]
 pub fn container_of(containers: &[Container]) -> Option<&Container> {
     let program =
@@ -200,7 +200,7 @@ fn leftover_lock(daemon_set: &DaemonSet) -> Option<LockLocation> {
     })
 }
 
-/// The lock of one kured; none where the DaemonSet that its flags name does not exist.
+/// Locates the lock of one kured. Returns `None` if the DaemonSet that its flags name does not exist.
 fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Option<LockLocation>, String> {
     let known = |problem: FlagProblem| problem.to_string();
     let (namespace, name) = (flags.text(Flag::DsNamespace).map_err(known)?, flags.text(Flag::DsName).map_err(known)?);
@@ -209,10 +209,13 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
     let concurrency = usize::try_from(concurrency)
         .ok()
         .filter(|count| *count > 0)
-        .ok_or_else(|| format!("--concurrency is `{concurrency}`, wanted at least 1"))?;
+        .ok_or_else(|| format!("--concurrency has invalid value `{concurrency}`: expected at least 1"))?;
     let period_seconds = flags.seconds(Flag::Period).map_err(known)?;
     if period_seconds <= 0 {
-        return Err(format!("--period is `{}`, wanted a time like 1m", flags.format_value(Flag::Period)));
+        return Err(format!(
+            "--period has invalid value `{}`: expected a positive duration such as 1m",
+            flags.format_value(Flag::Period)
+        ));
     }
     let sentinel_command = flags.text(Flag::RebootSentinelCommand).map_err(known)?;
     let window = [Flag::RebootDays, Flag::StartTime, Flag::EndTime];
@@ -231,12 +234,12 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
     }))
 }
 
-/// What the tests of locks begin with.
+/// Fixtures for lock tests.
 #[cfg(test)]
 pub(super) mod testing {
     use super::*;
 
-    /// kured as its manifest installs it, with this lock.
+    /// The lock location of the default kured manifest, with this value.
     pub(in crate::kured) fn lock_location(text: Option<&str>, concurrency: usize) -> LockLocation {
         LockLocation {
             namespace: "kube-system".into(),
@@ -338,24 +341,28 @@ mod tests {
                 Ok(vec![("kube-system/kured", default, None, 1), ("pools/kured-gpu", default, None, 1)]),
             ),
             (
-                "two pools that freeze each other",
+                "two pools with conflicting concurrency",
                 vec![
                     kured("kured", "kube-system", &[], free()),
                     kured("kured-gpu", "kube-system", &["--ds-name=kured", "--concurrency=2"], free()),
                 ],
-                Err("share the lock on DaemonSet kube-system/kured run with --concurrency 1 and 2"),
+                Err("share the lock on DaemonSet kube-system/kured use different --concurrency values: 1 and 2"),
             ),
             (
                 "pointing at nothing",
                 vec![kured("kured", "kured", &[], free())],
-                Err("that --ds-namespace and --ds-name of DaemonSet kured/kured point at does not exist"),
+                Err("--ds-namespace and --ds-name of DaemonSet kured/kured refer to a DaemonSet that does not exist"),
             ),
             (
-                "no number",
+                "zero concurrency",
                 vec![kured("kured", "kube-system", &["--concurrency=0"], free())],
-                Err("--concurrency is `0`"),
+                Err("--concurrency has invalid value `0`"),
             ),
-            ("no flag", vec![kured("kured", "kube-system", &["--concurrency=x"], free())], Err("--concurrency is `x`")),
+            (
+                "invalid concurrency",
+                vec![kured("kured", "kube-system", &["--concurrency=x"], free())],
+                Err("--concurrency has invalid value `x`"),
+            ),
         ];
         for (row, daemon_sets, expected) in rows {
             let found = find_locks_in(&daemon_sets.iter().collect::<Vec<_>>());

@@ -1,23 +1,20 @@
-//! kured's lock annotation: both formats, unknown fields kept, garbage told.
+//! Parses and writes kured's lock annotation, preserving unknown fields.
 //!
-//! kured (all versions up to 1.23) keeps its lock as JSON in an annotation of its DaemonSet:
+//! kured (up to 1.23) stores its lock as JSON in an annotation on its DaemonSet, in one of two formats:
+//! - Single (`--concurrency 1`): `{"nodeID":"X","metadata":{"unschedulable":false},"created":"<RFC3339>","TTL":<ns>}`.
+//!   Releasing it deletes the annotation.
+//! - Multi (`--concurrency` above 1): `{"maxOwners":N,"locks":[<single>, ...]}`. Releasing it leaves `"locks":[]`.
 //!
-//! ```text
-//! single (--concurrency 1):  {"nodeID":"X","metadata":{"unschedulable":false},"created":"<RFC3339>","TTL":<ns>}
-//! multi  (--concurrency >1): {"maxOwners":N,"locks":[<single>, ...]}
-//! ```
-//!
-//! A released single lock is deleted, a released multi lock stays as `"locks":[]`. kured ignores unknown fields, so
-//! maint may add its own; they are kept here. What cannot be understood is a [`LockError`] and must never be written
-//! over: with garbage in it kured acquires nothing, which is the safe side.
+//! kured ignores unknown fields, so maint may add its own. A malformed lock is a [`LockError`] and must never be
+//! overwritten. kured cannot acquire a malformed lock, so leaving it is safe.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-/// `nodeID` of the hold that kured's documentation tells people to set by hand.
+/// The `nodeID` that kured's documentation recommends for taking the lock manually.
 pub const MANUAL: &str = "manual";
 
-/// Which of the two formats a lock has; it follows kured's `--concurrency`, and the wrong one freezes or frees it.
+/// The format of a lock. It must match kured's `--concurrency`, or the lock is either frozen or treated as free.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     /// `--concurrency 1`: the value is one entry.
@@ -26,17 +23,17 @@ pub enum Format {
     Multi,
 }
 
-/// A lock that could be read.
+/// A parsed lock.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Lock {
     /// Its format.
     pub format: Format,
-    /// `maxOwners` of the multi format. kured writes it and never reads it: its flag counts.
+    /// `maxOwners` in the multi format. kured writes it but uses `--concurrency` instead.
     pub max_owners: Option<i64>,
-    /// Who holds it: exactly one entry in the single format. The same node can be in it twice (kured does not look
-    /// for its own expired entry before it appends).
+    /// The holders. The single format has exactly one. A node can appear twice, because kured appends without checking
+    /// for its own expired entry.
     pub entries: Vec<Entry>,
-    /// Fields that kured does not know, of the multi format's outer object.
+    /// Unknown fields of the outer object in the multi format.
     pub other: Map<String, Value>,
 }
 
@@ -45,51 +42,51 @@ pub struct Lock {
 pub struct Entry {
     /// `nodeID`: kured's `--node-id`, a node's name, or [`MANUAL`]; never empty.
     pub node_id: String,
-    /// `metadata.unschedulable`: the node was cordoned before the drain, so kured leaves the uncordon to others.
-    /// None where it is not there, which kured reads as false.
+    /// `metadata.unschedulable`: the node was cordoned before the drain, so kured does not uncordon it. kured treats a
+    /// missing value as false.
     pub unschedulable: Option<bool>,
-    /// `created`; none in the documented manual hold.
+    /// `created`. The documented manual lock omits it.
     pub created: Option<Timestamp>,
-    /// `TTL` in nanoseconds; 0, negative or none means that it does not expire.
+    /// `TTL` in nanoseconds. If it is 0, negative or missing, the entry never expires.
     pub ttl_ns: Option<i64>,
-    /// Unknown fields of `metadata`; none where `metadata` itself is not there.
+    /// Unknown fields of `metadata`, or `None` if `metadata` is missing.
     pub other_metadata: Option<Map<String, Value>>,
     /// Unknown fields of the entry.
     pub other: Map<String, Value>,
 }
 
-/// A lock that cannot be understood. It must not be written over.
+/// A malformed lock. It must not be overwritten.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LockError {
-    /// No JSON.
-    #[error("is no JSON: {0}")]
+    /// The value is not valid JSON.
+    #[error("is not valid JSON: {0}")]
     Json(String),
-    /// A field is not there.
+    /// A required field is missing.
     #[error("{path} is missing")]
     Missing {
         /// Path of the field.
         path: String,
     },
-    /// A field has another type or form than kured's own reader accepts.
-    #[error("{path} is `{found}`, wanted {wanted}")]
+    /// A field has a type or format that kured does not accept.
+    #[error("{path} is `{found}`, expected {wanted}")]
     Invalid {
         /// Path of the field.
         path: String,
-        /// What was there, shortened.
+        /// The actual value, truncated.
         found: String,
-        /// What would be understood.
+        /// The expected type or format.
         wanted: &'static str,
     },
-    /// Fields of both formats at once.
-    #[error("has `nodeID` and `locks`: it is neither of kured's two formats")]
+    /// The value has fields of both formats.
+    #[error("has both `nodeID` and `locks`, which matches neither of kured's formats")]
     BothFormats,
 }
 
 impl Entry {
-    /// Whether kured takes the entry for expired: TTL above zero, and as much time has passed since `created`. By the
-    /// stored value, not by the flag. Without `created` Go's zero time counts, which is long ago.
+    /// Whether kured considers the entry expired: its stored TTL is positive and has elapsed since `created`. A missing
+    /// `created` counts as Go's zero time.
     ///
-    /// An expired entry does not make its node safe: the node can still be half-way through its reboot.
+    /// An expired entry does not mean that the node is safe. The node may still be rebooting.
     #[must_use]
     pub fn is_expired(&self, now: Timestamp) -> bool {
         let Some(ttl) = self.ttl_ns.filter(|ttl| *ttl > 0) else { return false };
@@ -117,10 +114,10 @@ impl Entry {
 }
 
 impl Lock {
-    /// Reads the annotation's value.
+    /// Parses the annotation's value.
     ///
     /// # Errors
-    /// If it is no JSON, mixes the formats, or a field that kured reads is missing or of another type.
+    /// The value is not JSON, mixes the formats, or has a missing or mistyped field that kured reads.
     pub fn parse(text: &str) -> Result<Self, LockError> {
         let value: Value = serde_json::from_str(text).map_err(|error| LockError::Json(error.to_string()))?;
         let Value::Object(mut map) = value else { return Err(invalid("the lock", &value, "an object")) };
@@ -133,7 +130,7 @@ impl Lock {
             return Err(LockError::BothFormats);
         }
         let max_owners = parse_integer("", "maxOwners", map.remove("maxOwners"))?;
-        // `null` would be an empty list to kured's reader. Nobody writes it, so it is rather a broken edit.
+        // kured reads `null` as an empty list but never writes it, so it indicates a broken edit.
         let entries = match map.remove("locks") {
             Some(Value::Array(list)) => list
                 .into_iter()
@@ -146,8 +143,8 @@ impl Lock {
         Ok(Self { format: Format::Multi, max_owners, entries, other: map })
     }
 
-    /// The value as it is to be written: what was read, with what was changed. Empty for the single format without an
-    /// entry, which kured releases by deleting the annotation.
+    /// Serializes the lock. A single-format lock without an entry is empty, because kured releases it by deleting the
+    /// annotation.
     #[must_use]
     pub fn to_text(&self) -> String {
         let entries = self.entries.iter().map(Entry::to_value);
@@ -164,7 +161,7 @@ impl Lock {
         }
     }
 
-    /// Whether kured on this node would find that it holds the lock: an unexpired entry names it.
+    /// Whether an unexpired entry names this node.
     #[must_use]
     pub fn is_held_by(&self, node: &str, now: Timestamp) -> bool {
         self.entries.iter().any(|entry| entry.node_id == node && !entry.is_expired(now))
@@ -182,7 +179,7 @@ fn parse_list_entry(index: usize, value: Value) -> Result<Entry, LockError> {
 fn parse_entry(prefix: &str, mut map: Map<String, Value>) -> Result<Entry, LockError> {
     let node_id = match map.remove("nodeID") {
         Some(Value::String(name)) if !name.is_empty() => name,
-        Some(other) => return Err(invalid(&format!("{prefix}nodeID"), &other, "a node's name")),
+        Some(other) => return Err(invalid(&format!("{prefix}nodeID"), &other, "a node name")),
         None => return Err(LockError::Missing { path: format!("{prefix}nodeID") }),
     };
     let (unschedulable, other_metadata) = match map.remove("metadata") {
@@ -208,9 +205,7 @@ fn parse_entry(prefix: &str, mut map: Map<String, Value>) -> Result<Entry, LockE
 fn parse_integer(prefix: &str, key: &str, value: Option<Value>) -> Result<Option<i64>, LockError> {
     match value {
         None | Some(Value::Null) => Ok(None),
-        Some(value) => {
-            value.as_i64().map(Some).ok_or_else(|| invalid(&format!("{prefix}{key}"), &value, "a whole number"))
-        }
+        Some(value) => value.as_i64().map(Some).ok_or_else(|| invalid(&format!("{prefix}{key}"), &value, "an integer")),
     }
 }
 
@@ -238,7 +233,7 @@ mod tests {
             ("single", single.to_owned(), Format::Single, vec!["worker1"]),
             ("documented manual hold", r#"{"nodeID":"manual"}"#.to_owned(), Format::Single, vec![MANUAL]),
             (
-                "single with fields of others",
+                "single with unknown fields",
                 r#"{"nodeID":"a","maint":{"uid":"u"},"metadata":{"unschedulable":true,"why":[1]},"TTL":9}"#.to_owned(),
                 Format::Single,
                 vec!["a"],
@@ -274,36 +269,36 @@ mod tests {
     #[test]
     fn rejects_malformed_locks() {
         let rows = [
-            ("S12: no JSON", "held by worker1", "is no JSON: expected value at line 1 column 1"),
-            ("empty", "", "is no JSON: EOF while parsing a value at line 1 column 0"),
-            ("null", "null", "the lock is `null`, wanted an object"),
-            ("a list", "[]", "the lock is `[]`, wanted an object"),
-            ("a name", r#""worker1""#, "the lock is `\"worker1\"`, wanted an object"),
+            ("not JSON", "held by worker1", "is not valid JSON: expected value at line 1 column 1"),
+            ("empty", "", "is not valid JSON: EOF while parsing a value at line 1 column 0"),
+            ("null", "null", "the lock is `null`, expected an object"),
+            ("a list", "[]", "the lock is `[]`, expected an object"),
+            ("a name", r#""worker1""#, "the lock is `\"worker1\"`, expected an object"),
             ("an empty object", "{}", "nodeID is missing"),
-            ("an empty name", r#"{"nodeID":""}"#, "nodeID is `\"\"`, wanted a node's name"),
-            ("a null name", r#"{"nodeID":null}"#, "nodeID is `null`, wanted a node's name"),
+            ("an empty name", r#"{"nodeID":""}"#, "nodeID is `\"\"`, expected a node name"),
+            ("a null name", r#"{"nodeID":null}"#, "nodeID is `null`, expected a node name"),
             (
                 "both formats",
                 r#"{"nodeID":"a","locks":[]}"#,
-                "has `nodeID` and `locks`: it is neither of kured's two formats",
+                "has both `nodeID` and `locks`, which matches neither of kured's formats",
             ),
             ("no list", r#"{"maxOwners":2}"#, "locks is missing"),
-            ("a null list", r#"{"maxOwners":2,"locks":null}"#, "locks is `null`, wanted a list"),
-            ("an odd entry", r#"{"locks":["a"]}"#, "locks[0] is `\"a\"`, wanted an object"),
+            ("a null list", r#"{"maxOwners":2,"locks":null}"#, "locks is `null`, expected a list"),
+            ("invalid entry", r#"{"locks":["a"]}"#, "locks[0] is `\"a\"`, expected an object"),
             ("an entry without a name", r#"{"locks":[{"TTL":0}]}"#, "locks[0].nodeID is missing"),
-            ("odd maxOwners", r#"{"maxOwners":"2","locks":[]}"#, "maxOwners is `\"2\"`, wanted a whole number"),
-            ("odd TTL", r#"{"nodeID":"a","TTL":"30m"}"#, "TTL is `\"30m\"`, wanted a whole number"),
-            ("fraction", r#"{"nodeID":"a","TTL":1.5}"#, "TTL is `1.5`, wanted a whole number"),
+            ("invalid maxOwners", r#"{"maxOwners":"2","locks":[]}"#, "maxOwners is `\"2\"`, expected an integer"),
+            ("invalid TTL", r#"{"nodeID":"a","TTL":"30m"}"#, "TTL is `\"30m\"`, expected an integer"),
+            ("fraction", r#"{"nodeID":"a","TTL":1.5}"#, "TTL is `1.5`, expected an integer"),
             (
-                "odd time",
+                "invalid time",
                 r#"{"nodeID":"a","created":"now"}"#,
-                "created is `\"now\"`, wanted a time like 2026-01-31T23:59:59Z",
+                "created is `\"now\"`, expected a time like 2026-01-31T23:59:59Z",
             ),
-            ("odd metadata", r#"{"nodeID":"a","metadata":[]}"#, "metadata is `[]`, wanted an object"),
+            ("invalid metadata", r#"{"nodeID":"a","metadata":[]}"#, "metadata is `[]`, expected an object"),
             (
-                "odd flag",
+                "invalid flag",
                 r#"{"locks":[{"nodeID":"a","metadata":{"unschedulable":"true"}}]}"#,
-                "locks[0].metadata.unschedulable is `\"true\"`, wanted true or false",
+                "locks[0].metadata.unschedulable is `\"true\"`, expected true or false",
             ),
         ];
         for (row, text, message) in rows {

@@ -1,9 +1,13 @@
-//! From what was read just now to what kured hears.
+//! Decides the response to kured's query from freshly read facts.
 //!
-//! Go needs everything at once, read in the same request: one active record of the node, action kured, in Acting, with
-//! a grant that is valid, for the boot that the node has, not being withdrawn; the node cordoned and marked as that
-//! record's; a lock that can be read, names neither the node nor us. All else is a no that says what helps whoever
-//! reads kured's log. What a person said (halt, hold, cancel) counts here too, before the leader has seen it.
+//! kured is allowed only if all of the following hold within one request:
+//! - The node has exactly one active Maintenance, with action kured and in phase Acting.
+//! - Its grant is valid, is for the node's current boot and is not being withdrawn.
+//! - The node is cordoned and annotated for that Maintenance.
+//! - The lock is readable and is held by neither the node nor maint.
+//!
+//! Anything else is a denial with a reason for kured's log. Operator commands (halt, hold, cancel) apply here even
+//! before the leader has handled them.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -18,33 +22,32 @@ use crate::config::Settings;
 use crate::facts::{Facts, Item, Listed, Node, Observation};
 use crate::mutant;
 
-/// A grant must be valid for so long beyond now: the answer is on its way for a moment.
+/// A grant must remain valid for this long, to cover the response's transit time.
 const MARGIN: SignedDuration = SignedDuration::from_secs(2);
-/// No grant is valid for longer than this at a time, whatever the configuration says, in seconds.
+/// Upper limit on the duration of a grant, in seconds, regardless of the configuration.
 const MAX_GRANT_SECONDS: i64 = 30;
-/// A grant that ends later than its length and so much beyond now was written by a clock ahead of ours: by ours it would
-/// be valid for too long.
+/// Tolerated clock skew. A grant that ends later than now plus its duration plus this margin was written by a clock
+/// that is ahead.
 const SKEW: SignedDuration = SignedDuration::from_secs(5);
 
-/// What an answer is made from. All of it was read after the question came in.
+/// The input for a decision. All data was read after the query arrived.
 #[derive(Debug, Clone, Copy)]
 pub struct KuredQuery<'a> {
-    /// The node that was asked for.
+    /// The node that the query names.
     pub node: &'a str,
-    /// `nodes` (at least the one, or none of that name), `daemon_sets`, `config_maps`.
+    /// Must include `nodes` (at least this node, if it exists), `daemon_sets` and `config_maps`.
     pub facts: &'a Facts,
-    /// All records of the node, ended ones too.
+    /// All Maintenances of the node, including finished ones.
     pub records: &'a [Maintenance],
     /// The settings.
     pub settings: &'a Settings,
-    /// What maint may do by itself: `auto`, `approve`, or `observe`; any other word counts as `observe`.
+    /// The mode: `auto`, `approve` or `observe`. Any other value counts as `observe`.
     pub mode: &'a str,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What kured hears, as far as the cluster goes. A go still depends on the alerts of a Prometheus behind us, see
-/// [`after_alerts`].
+/// Decides from the cluster state. An allow is still subject to the upstream Prometheus; see [`apply_alerts`].
 #[must_use]
 pub fn decide(query: &KuredQuery<'_>) -> QueryDecision {
     mutant!(GoWithoutGrant => return QueryDecision::Allow);
@@ -54,22 +57,22 @@ pub fn decide(query: &KuredQuery<'_>) -> QueryDecision {
     }
 }
 
-/// A go, after the Prometheus behind us was asked in the same request; every other answer stays.
+/// Turns an allow into a denial if the upstream Prometheus has alerts or fails. Other decisions are unchanged.
 #[must_use]
 pub fn apply_alerts(decision: QueryDecision, alerts: &Alerts) -> QueryDecision {
     match (decision, alerts) {
         (QueryDecision::Allow, Alerts::Failed(why)) => QueryDecision::error(why),
         (QueryDecision::Allow, Alerts::Known(names)) if !names.is_empty() => {
-            QueryDecision::deny(format!("alerts of Prometheus: {}", Alerts::format_names(names)))
+            QueryDecision::deny(format!("active Prometheus alerts: {}", Alerts::format_names(names)))
         }
         (decision, _) => decision,
     }
 }
 
-/// The node, where it was read. None: the API says that there is no such node.
+/// Finds the node. Returns `None` if it does not exist.
 ///
 /// # Errors
-/// What kured hears where it could not be read.
+/// Returns the decision to send if the node cannot be read.
 pub fn node_of<'a>(facts: &'a Facts, name: &str) -> Result<Option<&'a Node>, QueryDecision> {
     let items = read(&facts.nodes, "the node")?;
     for item in items {
@@ -84,18 +87,18 @@ pub fn node_of<'a>(facts: &'a Facts, name: &str) -> Result<Option<&'a Node>, Que
     Ok(None)
 }
 
-/// The records of the node that have not ended.
+/// The unfinished Maintenances.
 pub fn active(records: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
     records.iter().filter(|record| !record.phase().is_terminal())
 }
 
-/// The records of the node that a question of kured says something to: those that have not ended, and those that ended
-/// while a go that was taken back may still be acted on. Only kured's next question ends that wait.
+/// The Maintenances that track kured's queries: unfinished ones, and finished ones with a withdrawn grant that kured
+/// may still act on. Only kured's next query ends that wait.
 pub fn tracking_queries(records: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
     records.iter().filter(|record| tracks_queries(record))
 }
 
-/// Whether a question of kured says something to a record, see [`listening`].
+/// Whether a Maintenance tracks kured's queries. See [`tracking_queries`].
 #[must_use]
 pub fn tracks_queries(record: &Maintenance) -> bool {
     let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
@@ -105,7 +108,7 @@ pub fn tracks_queries(record: &Maintenance) -> bool {
 fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     let name = query.node;
     let Some(node) = node_of(query.facts, name)? else {
-        return Err(QueryDecision::error(format!("there is no node {name}: is kured's --node-id the node's name?")));
+        return Err(QueryDecision::error(format!("node {name} not found; kured's --node-id must be the node name")));
     };
     check_halt(query)?;
     check_hold(query, node)?;
@@ -113,13 +116,13 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     let record = match (active.next(), active.next()) {
         (None, _) => {
             check_mode(query, None)?;
-            return Err(QueryDecision::deny(format!("{name} was heard; nothing is planned for it yet")));
+            return Err(QueryDecision::deny(format!("reboot request for {name} received; no run is planned yet")));
         }
         (Some(one), None) => one,
         (Some(one), Some(other)) => {
             let names = [one, other].map(|record| record.metadata.name.as_deref().unwrap_or_default());
             return Err(QueryDecision::deny(format!(
-                "{name} has two records, {} and {}: one must be cancelled",
+                "{name} has two active Maintenances, {} and {}; cancel one",
                 names[0], names[1]
             )));
         }
@@ -127,7 +130,7 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     check_mode(query, Some(record))?;
     check_canceled(record)?;
     if record.spec.action != Action::Kured {
-        return Err(QueryDecision::deny(format!("{name} is being maintained by action {}", record.spec.action)));
+        return Err(QueryDecision::deny(format!("{name} is under maintenance with action {}", record.spec.action)));
     }
     let status = record.status.clone().unwrap_or_default();
     if record.phase() != Phase::Acting {
@@ -140,9 +143,9 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
 fn read<'a, T>(listed: &'a Listed<T>, what: &str) -> Result<&'a [Item<T>], QueryDecision> {
     match listed {
         Observation::Known { value, .. } => Ok(value),
-        Observation::Failed { detail, .. } => Err(QueryDecision::error(format!("{what} could not be read: {detail}"))),
+        Observation::Failed { detail, .. } => Err(QueryDecision::error(format!("cannot read {what}: {detail}"))),
         Observation::Absent { .. } | Observation::NotAsked => {
-            Err(QueryDecision::error(format!("{what} could not be read: the API does not know the kind")))
+            Err(QueryDecision::error(format!("cannot read {what}: the API server does not serve this kind")))
         }
     }
 }
@@ -157,7 +160,7 @@ fn check_halt(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
         let text = map.data.get(CONTROL_HALT_KEY).filter(|_| map.metadata.name == CONTROL_CONFIG_MAP);
         let Some(text) = text else { continue };
         let halt = Halt::parse(text).map_err(|error| {
-            QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; maint unhalt"))
+            QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run `maint unhalt`"))
         })?;
         if !is_expired(halt.until, query.now) {
             return Err(QueryDecision::deny(format!("halted by {}: {}", halt.by, halt.reason)));
@@ -170,15 +173,15 @@ fn check_hold(query: &KuredQuery<'_>, node: &Node) -> Result<(), QueryDecision> 
     let name = query.node;
     let Some(text) = node.metadata.annotations.get(ANNOTATION_HOLD) else { return Ok(()) };
     let hold = Hold::parse(text).map_err(|error| {
-        QueryDecision::error(format!("annotation {ANNOTATION_HOLD} of {name} {error}; maint release {name}"))
+        QueryDecision::error(format!("annotation {ANNOTATION_HOLD} of {name} {error}; run `maint release {name}`"))
     })?;
     if is_expired(hold.until, query.now) {
         return Ok(());
     }
-    Err(QueryDecision::deny(format!("{} holds {name}: {}", hold.by, hold.reason)))
+    Err(QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.by, hold.reason)))
 }
 
-/// Modes bind what nobody asked for; a person's run goes on in any.
+/// The mode applies only to unattended runs.
 fn check_mode(query: &KuredQuery<'_>, record: Option<&Maintenance>) -> Result<(), QueryDecision> {
     if record.is_some_and(|record| record.spec.trigger == Trigger::Manual) {
         return Ok(());
@@ -188,31 +191,34 @@ fn check_mode(query: &KuredQuery<'_>, record: Option<&Maintenance>) -> Result<()
         ("approve", Some(record)) if record.spec.approved.is_some() => Ok(()),
         ("approve", Some(record)) => {
             let name = record.metadata.name.as_deref().unwrap_or_default();
-            Err(QueryDecision::deny(format!("approve mode: {} waits for `maint approve {name}`", query.node)))
+            Err(QueryDecision::deny(format!("approve mode: {} is waiting for `maint approve {name}`", query.node)))
         }
-        _ => Err(QueryDecision::deny(format!("observe mode: {} was heard, and nothing starts by itself", query.node))),
+        _ => Err(QueryDecision::deny(format!(
+            "observe mode: reboot request for {} received, but no run starts automatically",
+            query.node
+        ))),
     }
 }
 
-/// What somebody said in the record, whether the leader has heard it or not.
+/// Checks for a cancel, replacement or deletion, even if the leader has not handled it yet.
 fn check_canceled(record: &Maintenance) -> Result<(), QueryDecision> {
     let node = &record.spec.node_name;
     if record.phase().is_committed() {
         return Ok(());
     }
     if let Some(cancel) = &record.spec.cancel {
-        return Err(QueryDecision::deny(format!("{node}: cancelled by {}", cancel.by)));
+        return Err(QueryDecision::deny(format!("{node}: canceled by {}", cancel.by)));
     }
     if let Some(newer) = &record.spec.superseded_by {
-        return Err(QueryDecision::deny(format!("{node}: {newer} takes its place")));
+        return Err(QueryDecision::deny(format!("{node}: superseded by {newer}")));
     }
     if record.metadata.deletion_timestamp.is_some() {
-        return Err(QueryDecision::deny(format!("{node}: its record is being deleted")));
+        return Err(QueryDecision::deny(format!("{node}: its Maintenance is being deleted")));
     }
     Ok(())
 }
 
-/// Why a run that is not about to act says no.
+/// The denial for a run that is not in phase Acting.
 fn deny_for_phase(node: &str, record: &Maintenance, status: &MaintenanceStatus) -> QueryDecision {
     let name = record.metadata.name.as_deref().unwrap_or_default();
     let phase = record.phase();
@@ -221,28 +227,30 @@ fn deny_for_phase(node: &str, record: &Maintenance, status: &MaintenanceStatus) 
         Phase::Pending => {
             let why = cause.map(|why| why.strip_prefix("waits: ").map(str::to_owned).unwrap_or(why));
             QueryDecision::deny(
-                why.map_or_else(|| format!("{node} waits for its turn"), |why| format!("{node} waits: {why}")),
+                why.map_or_else(|| format!("{node} is queued"), |why| format!("{node} is waiting: {why}")),
             )
         }
-        Phase::Cordoning => QueryDecision::deny(format!("{node} is being cordoned; it is drained before it reboots")),
+        Phase::Cordoning => {
+            QueryDecision::deny(format!("{node} is being cordoned and will be drained before it reboots"))
+        }
         Phase::Draining => {
             let left = status.drain.as_ref().map_or(0, |drain| drain.left);
-            let why = blocking_finding(status).map_or_else(String::new, |why| format!("; waits: {why}"));
-            QueryDecision::deny(format!("{node} is being drained, {left} pods left{why}"))
+            let why = blocking_finding(status).map_or_else(String::new, |why| format!("; waiting: {why}"));
+            QueryDecision::deny(format!("{node} is being drained, {} left{why}", crate::text::count(left, "pod")))
         }
-        Phase::Returning => QueryDecision::deny(format!("{node} is committed: it reboots or comes back")),
+        Phase::Returning => QueryDecision::deny(format!("{node} is committed to its reboot and has not returned yet")),
         Phase::Verifying | Phase::Uncordoning | Phase::Settling => {
-            QueryDecision::deny(format!("{node} is back and is being proven ({phase})"))
+            QueryDecision::deny(format!("{node} has returned and is being verified ({phase})"))
         }
-        Phase::Held => QueryDecision::deny(format!("{node} is held, a person is needed: maint show {name}")),
+        Phase::Held => QueryDecision::deny(format!("{node} is Held and needs operator action: maint show {name}")),
         _ => {
             let why = cause.map_or_else(String::new, |why| format!(": {why}"));
-            QueryDecision::deny(format!("{node} is being put back{why}"))
+            QueryDecision::deny(format!("{node} is being rolled back{why}"))
         }
     }
 }
 
-/// The worst finding that stops, as `gate Reason (message)`; the list has the worst first.
+/// The most severe blocking finding, as `gate Reason (message)`. Findings are sorted by severity.
 fn blocking_finding(status: &MaintenanceStatus) -> Option<String> {
     let blocks = |status: &str| status == Status::Block.as_str() || status == Status::Unknown.as_str();
     let found = status.findings.iter().find(|finding| blocks(&finding.status))?;
@@ -258,58 +266,58 @@ fn check_grant(
     let (name, now) = (query.node, query.now);
     let kured = status.kured.clone().unwrap_or_default();
     if kured.closing.is_some() {
-        return Err(QueryDecision::deny(format!("{name}: its go was withdrawn")));
+        return Err(QueryDecision::deny(format!("{name}: its grant was withdrawn")));
     }
     let Some(intent) = &status.intent else {
         let annotation = record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED));
         let query_epoch =
             annotation.and_then(|text| LastQuery::parse(text).ok()).map_or(0, |annotation| annotation.epoch);
         return Err(QueryDecision::deny(match blocking_finding(status) {
-            Some(why) => format!("{name} is drained, waits: {why}"),
+            Some(why) => format!("{name} is drained and waiting: {why}"),
             None if query_epoch < kured.ask_epoch => {
-                format!("{name} is drained, waits for the first question after the cordon")
+                format!("{name} is drained and waiting for kured's first query after the cordon")
             }
-            None => format!("{name} is drained, waits for its go"),
+            None => format!("{name} is drained and waiting for a grant"),
         }));
     };
     let Some(until) = intent.valid_until.instant() else {
         return Err(QueryDecision::error(format!(
-            "{name}: status.intent.validUntil is `{}`, no time",
+            "{name}: status.intent.validUntil `{}` is not a valid time",
             intent.valid_until
         )));
     };
     if until.duration_since(now) <= MARGIN {
         let why = blocking_finding(status).map_or_else(String::new, |why| format!(": {why}"));
-        return Err(QueryDecision::deny(format!("{name}: its go ended at {until}{why}")));
+        return Err(QueryDecision::deny(format!("{name}: its grant expired at {until}{why}")));
     }
     let grant_seconds = query.settings.run.go_seconds.clamp(1, MAX_GRANT_SECONDS);
     let longest = SignedDuration::from_secs(grant_seconds).saturating_add(SKEW);
     if until.duration_since(now) > longest {
         return Err(QueryDecision::error(format!(
-            "{name}: its go lasts until {until}, and here it is {now}: clocks differ"
+            "{name}: clock skew: its grant lasts until {until}, but this replica's time is {now}"
         )));
     }
     if intent.boot_id.is_empty() || intent.boot_id != node.boot_id {
-        return Err(QueryDecision::deny(format!("{name} booted since its go was given")));
+        return Err(QueryDecision::deny(format!("{name} has rebooted since its grant was issued")));
     }
     let uid = record.metadata.uid.as_deref().unwrap_or_default();
     if status.node.as_ref().is_none_or(|known| known.uid != node.metadata.uid) {
-        return Err(QueryDecision::deny(format!("{name} is another node than when its run began")));
+        return Err(QueryDecision::deny(format!("{name} has been replaced since its run started")));
     }
     let marked = !uid.is_empty() && node.owner().is_some_and(|owner| owner.maintenance == uid);
     if !(node.unschedulable && marked) {
-        return Err(QueryDecision::deny(format!("{name} is not cordoned by its run any more")));
+        return Err(QueryDecision::deny(format!("{name} is no longer cordoned by its run")));
     }
     Ok(())
 }
 
-/// The lock names neither the node nor us, wherever a lock of kured is.
+/// Checks that neither the node nor maint holds any kured lock.
 fn check_locks(query: &KuredQuery<'_>, record: &Maintenance) -> Result<(), QueryDecision> {
     let name = query.node;
     let found = match find_locks(query.facts) {
         LockLocations::Found(found) => found,
         LockLocations::NotInstalled => {
-            return Err(QueryDecision::error("no DaemonSet runs kured, so there is no lock to look at"));
+            return Err(QueryDecision::error("cannot find kured's lock: no DaemonSet runs kured"));
         }
         LockLocations::Unreadable(why) => return Err(QueryDecision::error(why)),
     };
@@ -317,9 +325,11 @@ fn check_locks(query: &KuredQuery<'_>, record: &Maintenance) -> Result<(), Query
         let lock: Option<Lock> = hold::read(&location)
             .map_err(|error| QueryDecision::error(format!("{} lock {error}", location.object())))?;
         for entry in lock.iter().flat_map(|lock| &lock.entries) {
-            // Expired or not: kured's own clock decides that, and the node may be half-way through.
+            // Expiry is ignored, because kured's clock decides it and the node may still be rebooting.
             if entry.node_id == name {
-                return Err(QueryDecision::deny(format!("{name} holds kured's lock: it is committed")));
+                return Err(QueryDecision::deny(format!(
+                    "{name} already holds kured's lock and is committed to its reboot"
+                )));
             }
             if hold::is_maint_entry(entry) {
                 let uid = record.metadata.uid.as_deref().unwrap_or_default();

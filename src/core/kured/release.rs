@@ -1,4 +1,4 @@
-//! A person takes somebody out of kured's lock.
+//! Computes the lock change for `maint lock release`.
 
 use std::collections::BTreeSet;
 
@@ -7,52 +7,52 @@ use super::hold::{belongs_to_run, is_maint_entry};
 use super::lock::{Format, Lock, MANUAL};
 use crate::facts::Maintenance;
 
-/// What a person asks for.
+/// What the user wants to remove from the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReleaseRequest<'a> {
-    /// Take this holder out.
+    /// Remove this holder.
     Holder(&'a str),
-    /// Take the whole value away, whatever it is; only of one that kured or its concurrency cannot read.
+    /// Remove the entire value. Allowed only if it is malformed or does not match `--concurrency`.
     Garbage,
 }
 
-/// A change that may be written: the value is replaced only if it is still `before`.
+/// A conditional write, which applies only if the value is still `before`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     /// The value as read.
     pub before: String,
-    /// The value to be; none takes the annotation away.
+    /// The new value. `None` deletes the annotation.
     pub after: Option<String>,
-    /// Entries that go.
+    /// The number of entries removed.
     pub removed: usize,
-    /// A person must say so: it is not just a ghost.
+    /// Whether the user must confirm with `--yes`. False only if all removed entries belong to deleted nodes.
     pub needs_yes: bool,
 }
 
-/// Why nothing is written.
+/// Why the lock cannot be released.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReleaseError {
-    /// There is nobody in it.
+    /// The lock has no holder.
     #[error("the lock is free")]
     Free,
-    /// Not this one.
-    #[error("{0} is not in the lock; in it: {1}")]
+    /// The named holder is not in the lock.
+    #[error("{0} does not hold the lock; holders: {1}")]
     NotAHolder(String, String),
-    /// It cannot be read, and nobody said so.
-    #[error("the lock {0}; if that value is to go: --garbage --yes")]
+    /// The lock is malformed and `--garbage` was not given.
+    #[error("the lock {0}; to remove this value, use --garbage --yes")]
     Malformed(String),
-    /// It can be read and fits: there is no garbage.
-    #[error("the lock is no garbage: name the holder with --holder, one of {0}")]
+    /// `--garbage` was given, but the lock is valid.
+    #[error("the lock is valid; use --holder instead of --garbage (holders: {0})")]
     NotMalformed(String),
-    /// A run at work needs it.
-    #[error("the run {0} needs it: `maint cancel {1}` ends it, and it gives the lock back by itself")]
+    /// A run in progress needs the entry.
+    #[error("run {0} needs the lock; `maint cancel {1}` ends the run and releases it")]
     InFlight(String, String),
 }
 
-/// What is to be written. Nodes and records must be all that there are.
+/// Computes the change to write. `nodes` and `records` must be complete.
 ///
 /// # Errors
-/// Why nothing is.
+/// Returns the reason why the request is refused.
 pub fn release(
     location: &LockLocation,
     request: ReleaseRequest<'_>,
@@ -73,7 +73,7 @@ pub fn release(
     for entry in lock.entries.iter().filter(|entry| is_removed(&entry.node_id)) {
         let needs = |record: &&&Maintenance| {
             let is_owner = belongs_to_run(entry, &record.node_name, &record.metadata.uid);
-            // kured's own entry for a node that a run of ours has in hand: taking it away would let another kured in.
+            // Removing kured's entry for a node with a run in flight would let another kured take the lock.
             record.in_flight() && (is_owner || record.node_name == entry.node_id)
         };
         if let Some(record) = records.iter().find(needs) {
@@ -126,11 +126,19 @@ mod tests {
         let list = format!(r#"{{"locks":[{ORPHANED},{{"nodeID":"worker1"}},{ORPHANED}],"maxOwners":2}}"#);
         let left = r#"{"locks":[{"nodeID":"worker1"}],"maxOwners":2}"#;
         let rows: [(&str, Option<&str>, usize, ReleaseRequest<'_>, Option<&str>, usize, bool); 8] = [
-            ("a ghost", Some(ORPHANED), 1, ReleaseRequest::Holder("old"), None, 1, false),
-            ("a ghost, twice in a list", Some(&list), 2, ReleaseRequest::Holder("old"), Some(left), 2, false),
+            ("an orphaned entry", Some(ORPHANED), 1, ReleaseRequest::Holder("old"), None, 1, false),
+            ("an orphaned entry, twice in a list", Some(&list), 2, ReleaseRequest::Holder("old"), Some(left), 2, false),
             ("a node", Some(r#"{"nodeID":"worker1"}"#), 1, ReleaseRequest::Holder("worker1"), None, 1, true),
             ("by hand", Some(r#"{"nodeID":"manual"}"#), 1, ReleaseRequest::Holder("manual"), None, 1, true),
-            ("ours, its record gone", Some(MAINT_ENTRY), 1, ReleaseRequest::Holder("maint:worker2"), None, 1, true),
+            (
+                "a maint entry without its Maintenance",
+                Some(MAINT_ENTRY),
+                1,
+                ReleaseRequest::Holder("maint:worker2"),
+                None,
+                1,
+                true,
+            ),
             ("garbage", Some("held by anna"), 1, ReleaseRequest::Garbage, None, 0, true),
             ("a list under 1", Some(r#"{"maxOwners":2,"locks":[]}"#), 1, ReleaseRequest::Garbage, None, 0, true),
             ("single under 2", Some(ORPHANED), 2, ReleaseRequest::Garbage, None, 1, true),
@@ -154,35 +162,35 @@ mod tests {
         let rows: [(&str, Option<&str>, ReleaseRequest<'_>, &Maintenance, &str); 8] = [
             ("free", None, ReleaseRequest::Holder("a"), &done, "the lock is free"),
             ("an empty list", Some(r#"{"locks":[]}"#), ReleaseRequest::Holder("a"), &done, "the lock is free"),
-            ("not in it", Some(ORPHANED), ReleaseRequest::Holder("a"), &done, "a is not in the lock; in it: old"),
-            ("garbage by a holder's name", Some("x"), ReleaseRequest::Holder("x"), &done, "the lock is no JSON"),
+            ("not in it", Some(ORPHANED), ReleaseRequest::Holder("a"), &done, "a does not hold the lock; holders: old"),
+            ("garbage by a holder's name", Some("x"), ReleaseRequest::Holder("x"), &done, "the lock is not valid JSON"),
             (
-                "no garbage",
+                "--garbage on a valid lock",
                 Some(ORPHANED),
                 ReleaseRequest::Garbage,
                 &done,
-                "the lock is no garbage: name the holder with --holder, one of old",
+                "the lock is valid; use --holder instead of --garbage (holders: old)",
             ),
             (
                 "a hold in use",
                 Some(MAINT_ENTRY),
                 ReleaseRequest::Holder("maint:worker2"),
                 &draining,
-                "the run worker2-1 (Draining) needs it",
+                "run worker2-1 (Draining) needs the lock",
             ),
             (
-                "kured's entry of a node in hand",
+                "kured's entry for a node with a run in flight",
                 Some(r#"{"nodeID":"worker2"}"#),
                 ReleaseRequest::Holder("worker2"),
                 &draining,
-                "the run worker2-1",
+                "run worker2-1",
             ),
             (
                 "not even as garbage",
                 Some(r#"{"locks":[{"nodeID":"worker2"}]}"#),
                 ReleaseRequest::Garbage,
                 &draining,
-                "the run worker2-1",
+                "run worker2-1",
             ),
         ];
         for (row, text, request, record, expected) in rows {

@@ -1,7 +1,7 @@
-//! What comes of kured's question: a wish, where it is believed, and a line in the record that it was heard.
+//! Turns kured's query into a reboot request, and records the query on the Maintenance.
 //!
-//! A question is not authenticated: anybody in the cluster can send one. So it is a wish only where kured's pod runs on
-//! the node and is Ready, and one thing more that the sender does not control says so.
+//! Queries are not authenticated, so any pod can send one. A query counts as a request only if a Ready kured pod runs
+//! on the node and a second signal, which the sender does not control, confirms it.
 
 use std::fmt::Write as _;
 
@@ -15,23 +15,23 @@ use crate::api::{Action, Document as _, LastQuery, QueryOrigin, Time, Trigger};
 use crate::config::Scope;
 use crate::facts::{Facts, Item, Node, Observation, Pod};
 
-/// Who asks, in records.
+/// The `requestedBy` value of a Maintenance that kured requested.
 pub const REQUESTED_BY: &str = "kured";
-/// Least time between two writes of the same news to a record's annotation.
+/// Minimum interval between annotation writes that carry no new information.
 const REFRESH_INTERVAL: SignedDuration = SignedDuration::from_mins(10);
-/// After each try of a boot that ended, so much longer passes until the next wish is written down, up to the second
-/// figure: a run that fails at once must not make a record at every tick of kured.
+/// The backoff per finished attempt in the same boot, and the maximum multiplier. It prevents a run that fails
+/// immediately from creating a Maintenance on every kured tick.
 const BACKOFF: (SignedDuration, i32) = (SignedDuration::from_mins(10), 12);
-/// Characters of a node's name that go into a record's: with boot, number and the `maint-` of an action pod it stays
-/// within the 253 of a DNS subdomain.
+/// Maximum characters of the node name in a Maintenance name. With the boot ID, the counter and an action pod's
+/// `maint-` prefix, the name fits the DNS subdomain limit of 253.
 const MAX_NODE_CHARS: usize = 220;
-/// Characters of a boot ID that go into a record's name.
+/// Characters of the boot ID in a Maintenance name.
 const BOOT_ID_CHARS: usize = 8;
 
-/// kured's pods among those of the node: the ones that may take a lock of kured.
+/// The node's pods that may take a kured lock.
 ///
 /// # Errors
-/// In words, where it could not be read.
+/// The DaemonSets or the node's pods cannot be read.
 pub fn kured_pods(facts: &Facts) -> Result<Vec<&Pod>, String> {
     let locations = match find_locks(facts) {
         LockLocations::Found(locations) => locations,
@@ -40,50 +40,51 @@ pub fn kured_pods(facts: &Facts) -> Result<Vec<&Pod>, String> {
     };
     let pods = match &facts.target_pods {
         Observation::Known { value, .. } => value,
-        Observation::Failed { detail, .. } => return Err(format!("the node's pods could not be read: {detail}")),
+        Observation::Failed { detail, .. } => return Err(format!("cannot read the node's pods: {detail}")),
         Observation::Absent { .. } | Observation::NotAsked => return Err("the node's pods were not read".to_owned()),
     };
     let good = pods.iter().filter_map(|item| match item {
         Item::Good(pod) => Some(pod),
-        // If it is kured's, its question is not believed this time.
+        // If this is kured's pod, the query stays unconfirmed until the pod can be decoded.
         Item::Malformed(_) => None,
     });
     Ok(good.filter(|pod| locations.iter().any(|location| location.is_taken_by(pod))).collect())
 }
 
-/// Where a question came from, by the address of the connection; what a header says of it is never looked at.
+/// Classifies a query by the peer address of its connection. Headers are never used.
 #[must_use]
 pub fn source_of(address: Option<&str>, node: &Node, pods: &[&Pod]) -> QueryOrigin {
     let known = |address: &str| {
         let of = |list: &[String]| list.iter().any(|one| one == address);
         of(&node.internal_ips) || pods.iter().any(|pod| of(&pod.ips))
     };
-    // Without kured on the node its address says nothing: anything on the node's network has it.
+    // Anything on the host network has the node's address, so it counts only if kured runs on the node.
     if !pods.is_empty() && address.is_some_and(known) { QueryOrigin::Kured } else { QueryOrigin::Elsewhere }
 }
 
-/// Whether a question is believed. `required` is kured's own metric, where it was asked.
+/// Whether a query is confirmed as a reboot request. `required` is kured's `kured_reboot_required` metric, if it was
+/// read.
 #[must_use]
 pub fn is_confirmed(node: &Node, pods: &[&Pod], source: QueryOrigin, required: Option<bool>) -> bool {
     let annotated = node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS);
     pods.iter().any(|pod| pod.is_ready()) && (required == Some(true) || annotated || source == QueryOrigin::Kured)
 }
 
-/// The record of kured's wish; none where one of the node is active, its boot is not known, or a try of this boot ended
-/// a moment ago.
+/// Builds the Maintenance for kured's reboot request. Returns `None` if the node has an active Maintenance, its boot ID
+/// is unknown, or the backoff has not elapsed.
 #[must_use]
 pub fn maintenance_for_kured(node: &Node, records: &[Maintenance], now: Timestamp) -> Option<Maintenance> {
     let since = node.metadata.annotations.get(ANNOTATION_KURED_IN_PROGRESS);
     let since = since.and_then(|text| text.parse::<Timestamp>().ok());
-    let mut reason = "kured asks for a reboot".to_owned();
+    let mut reason = "kured reports that a reboot is required".to_owned();
     if let Some(since) = since {
         let _ = write!(reason, " since {since}");
     }
     new_maintenance(node, records, Action::Kured, (REQUESTED_BY, &reason), now)
 }
 
-/// The record of an unattended wish for a reboot, by (who asks, why). Every replica makes the same name from the same
-/// records, so that of two that are made at once one exists already.
+/// Builds the Maintenance for an unattended reboot request, given the requester and the reason. The name is
+/// deterministic, so if two replicas create it at once, one gets a conflict.
 #[must_use]
 pub fn new_maintenance(
     node: &Node,
@@ -117,13 +118,14 @@ pub fn new_maintenance(
     Some(Maintenance::new(&name, spec))
 }
 
-/// The boot that a record was about.
+/// The boot ID that a Maintenance applies to.
 fn boot_of(record: &Maintenance) -> Option<&str> {
     let known = || record.status.as_ref()?.node.as_ref().map(|node| node.boot_id_before.as_str());
     record.spec.boot_id.as_deref().or_else(known)
 }
 
-/// `<node>-<8 of boot>-<n>`, a DNS subdomain. `n` is 1 after no try of this boot, and goes on where the name is taken.
+/// Builds the DNS subdomain `<node>-<8 characters of the boot ID>-<n>`. `n` is the attempt number in this boot,
+/// incremented while the name is taken.
 fn maintenance_name(node: &str, boot: &str, attempts: usize, records: &[Maintenance]) -> Option<String> {
     let characters = boot.chars().filter(char::is_ascii_alphanumeric).take(BOOT_ID_CHARS);
     let boot: String = characters.map(|character| character.to_ascii_lowercase()).collect();
@@ -136,9 +138,9 @@ fn maintenance_name(node: &str, boot: &str, attempts: usize, records: &[Maintena
     (attempts + 1..=attempts + 1 + records.len()).map(|n| format!("{node}-{boot}-{n}")).find(|name| !taken(name))
 }
 
-/// What is to be written to the record of the node: that it was asked, what it answered, in which epoch. None where
-/// that is known well enough: the news is written at most every ten minutes, and at once for a newer epoch, for the
-/// first question of kured itself in an epoch, and for a refusal after a go.
+/// The `maint.dev/asked` annotation to write, or `None` if no write is due. It is written immediately for a newer
+/// epoch, for the first query from kured itself in an epoch, and for a denial after an allow. Otherwise it is refreshed
+/// at most every ten minutes.
 #[must_use]
 pub fn query_annotation(
     record: &Maintenance,
@@ -157,7 +159,7 @@ pub fn query_annotation(
     let now_from_kured = before.source == QueryOrigin::Elsewhere && source == QueryOrigin::Kured;
     let now_denied = before.answer == GO && latest.answer != GO && source == before.source;
     let old = now.duration_since(before.at) >= REFRESH_INTERVAL && (source == before.source || now_from_kured);
-    // What was read may be older than what another replica has written meanwhile.
+    // Another replica may have written a newer epoch since this Maintenance was read.
     let due = epoch > before.epoch || (epoch == before.epoch && (now_from_kured || now_denied || old));
     due.then_some(latest)
 }

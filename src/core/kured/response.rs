@@ -1,30 +1,31 @@
-//! What kured hears when it asks, in the forms that were seen to be safe.
+//! maint's responses to kured's query, which is a Prometheus query for alerts.
 //!
-//! kured asks as it would ask a Prometheus for its alerts. Measured on kured 1.23.0: an empty `result` array is go; a
-//! sample with a name, the value "1" and the state `firing` is no, with its name in kured's log; status `error` with 422
-//! is no with free text. A sample without a name or with the value "0" is *go*, `null` is noise, and an answer that
-//! never ends freezes kured for ever. So there are these three forms and no other.
+//! kured 1.23.0 proceeds on an empty `result` array. It is blocked by a named `firing` sample with value "1", and logs
+//! the name. It is also blocked by status `error` with HTTP 422, and logs the text.
+//!
+//! maint sends only these three forms. A sample without a name or with value "0" lets kured proceed, a `null` result
+//! logs nothing useful, and a response that never ends hangs kured.
 
 use jiff::Timestamp;
 use serde_json::json;
 
-/// Longest text that kured hears, in characters: it becomes one line of its log at every tick.
+/// Maximum length of a denial message, in characters. kured logs it on every tick.
 pub const TEXT_LIMIT: usize = 200;
-/// How every text begins, so that who reads kured's log knows whom to ask.
+/// Prefix of every denial message, which identifies maint in kured's log.
 const PREFIX: &str = "maint: ";
 
-/// What kured hears.
+/// maint's decision on a kured query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QueryDecision {
-    /// It may take its lock, once.
+    /// kured may take its lock once.
     Allow,
-    /// Not now, and why.
+    /// kured must wait, for this reason.
     Deny(String),
-    /// Something could not be read or does not fit, which is a no with another sound.
+    /// Something is unreadable or misconfigured. kured is blocked and logs an error.
     Error(String),
 }
 
-/// An HTTP answer; its body is JSON.
+/// An HTTP response with a JSON body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// 200 or 422.
@@ -34,19 +35,19 @@ pub struct Reply {
 }
 
 impl QueryDecision {
-    /// A no.
+    /// Creates a denial.
     #[must_use]
     pub fn deny(why: impl AsRef<str>) -> Self {
         Self::Deny(sanitize(why.as_ref()))
     }
 
-    /// A no because of trouble.
+    /// Creates a denial caused by an error.
     #[must_use]
     pub fn error(why: impl AsRef<str>) -> Self {
         Self::Error(sanitize(why.as_ref()))
     }
 
-    /// `go`, or the text of the refusal: one line, at most [`TEXT_LIMIT`] characters, never empty.
+    /// `go`, or the denial message: one non-empty line of at most [`TEXT_LIMIT`] characters.
     #[must_use]
     pub fn message(&self) -> String {
         match self {
@@ -55,8 +56,8 @@ impl QueryDecision {
         }
     }
 
-    /// As it is sent. With `filtered` a no takes the form of trouble: a kured with `--alert-filter-regexp` may drop our
-    /// sample and go, an error it cannot drop.
+    /// Builds the HTTP response. If `filtered` is set, a denial is sent as an error, because `--alert-filter-regexp`
+    /// can drop a sample but not an error.
     #[must_use]
     pub fn reply(&self, filtered: bool, now: Timestamp) -> Reply {
         let vector = |samples: serde_json::Value| {
@@ -77,10 +78,10 @@ impl QueryDecision {
     }
 }
 
-/// The word of a go in annotation `maint.dev/asked`.
+/// The value that marks an allowed query in the `maint.dev/asked` annotation.
 pub const GO: &str = "go";
 
-/// One line that begins with [`PREFIX`]: what comes from the cluster must not break kured's log.
+/// Formats one line that starts with [`PREFIX`], so that text from the cluster cannot corrupt kured's log.
 fn sanitize(why: &str) -> String {
     let spaced: String = why.chars().map(|character| if character.is_control() { ' ' } else { character }).collect();
     let collapsed = spaced.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -99,15 +100,15 @@ mod tests {
 
     use super::*;
 
-    /// What kured makes of an answer, by the table that was measured on it.
+    /// How kured 1.23.0 interprets a response.
     #[derive(Debug, PartialEq)]
     enum Interpretation {
         Go,
-        /// A form that one or another flag turns into go.
+        /// A form that some flags turn into permission to reboot.
         Unsafe,
-        /// Blocked, and this text stands in its log.
+        /// Blocked, and kured logs this text.
         Blocked(String),
-        /// Blocked, and its log says nothing of use.
+        /// Blocked, and kured logs nothing useful.
         Noise,
     }
 
@@ -148,7 +149,7 @@ mod tests {
             ("value 0", 200, sample(r#"{"alertname":"maint: a","alertstate":"firing"}"#, "0"), Interpretation::Unsafe),
             ("pending", 200, sample(r#"{"alertname":"maint: a","alertstate":"pending"}"#, "1"), Interpretation::Unsafe),
             (
-                "nobody's name",
+                "a name without the prefix",
                 200,
                 sample(r#"{"alertname":"Watchdog","alertstate":"firing"}"#, "1"),
                 Interpretation::Unsafe,

@@ -19,7 +19,7 @@ pub enum SentinelError {
          reboot, or choose another action"
     )]
     Command(String),
-    /// The path does not lead to the node.
+    /// The path is not on the node's file system.
     #[error(
         "kured reads its sentinel at {0}, which is not on a hostPath volume: mount the node's /var/run at /sentinel and set \
          --reboot-sentinel=/sentinel/reboot-required"

@@ -1,49 +1,52 @@
-//! The version of kured, as far as its image's tag tells.
+//! Derives kured's version from its image tag.
 //!
-//! Between versions the order of a tick, the reading of the environment and the keeping of the lock differ. A tag is only
-//! a name that somebody gave: one that is not exactly a release number (`latest`, a branch, a build of one's own) tells
-//! nothing, and neither does a digest by itself. A mirror's repository with a release number is believed.
+//! Versions differ in the order of their steps, in how they read the environment and in how they manage the lock. Only
+//! a tag that is exactly a release number is trusted, in any repository. `latest`, a branch name, a custom build or a
+//! bare digest gives an unknown version.
 
 use std::fmt;
 
 /// A release of kured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version {
-    /// 1 so far.
+    /// The major version.
     pub major: u32,
-    /// Minor.
+    /// The minor version.
     pub minor: u32,
-    /// Patch.
+    /// The patch version.
     pub patch: u32,
 }
 
 impl Version {
-    /// From here on `KURED_<FLAG>` beats the command line; before, it only fills in what that leaves out.
+    /// From this version, `KURED_<FLAG>` overrides the command line. Earlier versions use it only for flags that are
+    /// not set.
     pub const ENVIRONMENT_WINS: Self = Self::of(1, 16, 2);
-    /// The first with `--concurrency` (kured#660).
+    /// The first version with `--concurrency` (kured#660).
     pub const MULTI: Self = Self::of(1, 14, 0);
-    /// The newest whose source was read; later ones may differ.
+    /// The latest version that maint supports. Later ones may behave differently.
     pub const LATEST_SUPPORTED: Self = Self::of(1, 23, 0);
 
-    /// A version.
+    /// Creates a version.
     #[must_use]
     pub const fn of(major: u32, minor: u32, patch: u32) -> Self {
         Self { major, minor, patch }
     }
 
-    /// 1.13.0 to 1.13.2 take the lock before they ask: a node that is told no keeps it (kured#792, #819).
+    /// Whether this version (1.13.0 to 1.13.2) takes the lock before its query, and so keeps it when denied (kured#792,
+    /// kured#819).
     #[must_use]
     pub fn locks_before_query(self) -> bool {
         (self.major, self.minor) == (1, 13)
     }
 
-    /// 1.14.0 to 1.16.1 forget, in the format of several holders, that a node was cordoned, and always uncordon it.
+    /// Whether this version (1.14.0 to 1.16.1) always uncordons the node in the multi format, even if it was cordoned
+    /// before.
     #[must_use]
     pub fn multi_always_uncordons(self) -> bool {
         self >= Self::MULTI && self < Self::ENVIRONMENT_WINS
     }
 
-    /// The second generation of kured is another program.
+    /// Whether this is kured 1.x. Version 2 is a different program.
     #[must_use]
     pub const fn is_first_generation(self) -> bool {
         self.major == 1
@@ -56,34 +59,34 @@ impl fmt::Display for Version {
     }
 }
 
-/// An image that does not tell its version.
+/// An image whose version cannot be determined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("image `{image}` does not tell its version: {why}")]
+#[error("image `{image}` has no release version: {why}")]
 pub struct UnknownVersion {
     /// The image.
     pub image: String,
-    /// Why not.
+    /// The cause.
     pub why: &'static str,
 }
 
-/// The version of an image.
+/// Parses the version from an image reference.
 ///
 /// # Errors
-/// If its tag is no release number, or there is none.
+/// The tag is missing or is not a release number.
 pub fn of_image(image: &str) -> Result<Version, UnknownVersion> {
     let unknown = |why| UnknownVersion { image: image.to_owned(), why };
     let (name, digest) = image.split_once('@').map_or((image, false), |(name, _)| (name, true));
     // A colon before the last slash belongs to the registry's port.
     let last = name.rsplit('/').next().unwrap_or(name);
     let Some((_, tag)) = last.split_once(':') else {
-        return Err(unknown(if digest { "it is named by its digest alone" } else { "it has no tag" }));
+        return Err(unknown(if digest { "it has only a digest" } else { "it has no tag" }));
     };
     let release = tag.strip_prefix('v').unwrap_or(tag);
     let mut numbers = release.split('.').map(number);
     let (Some(Some(major)), Some(Some(minor)), Some(Some(patch)), None) =
         (numbers.next(), numbers.next(), numbers.next(), numbers.next())
     else {
-        return Err(unknown("its tag is no release number such as 1.23.0"));
+        return Err(unknown("its tag is not a release number such as 1.23.0"));
     };
     Ok(Version { major, minor, patch })
 }
@@ -104,13 +107,13 @@ mod tests {
             ("docker.io/weaveworks/kured:1.9.2", Ok("1.9.2")),
             ("registry.local:5000/mirror/kured:v1.14.0", Ok("1.14.0")),
             ("ghcr.io/kubereboot/kured:1.20.0@sha256:00", Ok("1.20.0")),
-            ("ghcr.io/kubereboot/kured@sha256:00", Err("by its digest alone")),
+            ("ghcr.io/kubereboot/kured@sha256:00", Err("it has only a digest")),
             ("registry.local:5000/kured", Err("it has no tag")),
-            ("kured:latest", Err("no release number")),
-            ("kured:main-5102ccb", Err("no release number")),
-            ("kured:1.20", Err("no release number")),
-            ("kured:1.20.0-r1", Err("no release number")),
-            ("kured:1.20.0.1", Err("no release number")),
+            ("kured:latest", Err("not a release number")),
+            ("kured:main-5102ccb", Err("not a release number")),
+            ("kured:1.20", Err("not a release number")),
+            ("kured:1.20.0-r1", Err("not a release number")),
+            ("kured:1.20.0.1", Err("not a release number")),
             ("", Err("it has no tag")),
         ];
         for (image, expected) in rows {

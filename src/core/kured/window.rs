@@ -1,9 +1,8 @@
-//! kured's own window, as kured reads it, mistakes and all.
+//! Evaluates kured's own reboot window exactly as kured does.
 //!
-//! kured (pkg/timewindow) asks whether *today's* weekday is in its list, and only then looks at the time. With a start
-//! after the end, `fri` and 22:00 to 04:00 are therefore open on Friday from 00:00 to 04:00 and from 22:00 to 24:00, and
-//! not on Saturday morning. Both ends are inside; the end lasts to the end of its second. The window is looked at before
-//! the lock is taken, never after.
+//! kured (`pkg/timewindow`) checks the current weekday first and the time second. A window of `fri` 22:00 to 04:00 is
+//! therefore open on Friday from 00:00 to 04:00 and from 22:00 to 24:00, but not on Saturday morning. Both bounds are
+//! inclusive, to the end of the last second. kured checks the window only before it takes the lock.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +13,7 @@ use jiff::{Timestamp, ToSpan, Zoned};
 use super::flag::Flag;
 use super::flags::{FlagProblem, Flags};
 
-/// Days that are looked at for the next opening: a weekday comes back within a week.
+/// Days to search for the next window. Every weekday recurs within this span.
 const DAYS_AHEAD: usize = 8;
 
 /// kured's window.
@@ -28,15 +27,15 @@ pub struct Window {
 }
 
 impl Window {
-    /// Reads it from the flags.
+    /// Parses the window from the flags.
     ///
     /// # Errors
-    /// Which flag cannot be read; kured itself does not start with such a one.
+    /// A flag is unreadable or invalid. kured does not start with an invalid one.
     pub fn of(flags: &Flags) -> Result<Self, FlagProblem> {
         let invalid = |flag: Flag, value: &str, expected: &str| FlagProblem {
             flag: flag.as_str().to_owned(),
             value: value.to_owned(),
-            problem: format!("is `{value}`: wanted {expected}; kured does not start with it"),
+            problem: format!("has invalid value `{value}`: expected {expected}; kured will not start"),
         };
         let mut days = BTreeSet::new();
         for text in flags.list(Flag::RebootDays)?.iter().filter(|text| !text.is_empty()) {
@@ -52,7 +51,7 @@ impl Window {
         let name = flags.text(Flag::TimeZone)?;
         let zone = match name.as_str() {
             "" | "UTC" => Some(TimeZone::UTC),
-            // Go's word for the zone of the machine, here of kured's container.
+            // Go's name for the system time zone, which maint cannot know for kured's container.
             "Local" => None,
             name => TimeZone::get(name).ok(),
         };
@@ -66,20 +65,19 @@ impl Window {
         Ok(Self { days, start, end, zone, description })
     }
 
-    /// Its flags, for people.
+    /// The days, times and zone, formatted for messages.
     #[must_use]
     pub fn description(&self) -> &str {
         &self.description
     }
 
-    /// Whether kured would act now, were it asked.
+    /// Whether the window is open at `now`.
     #[must_use]
     pub fn is_open(&self, now: Timestamp) -> bool {
         self.closes_at(now).is_some()
     }
 
-    /// The first instant that is no longer in the present opening; none while it is closed. An opening that does not
-    /// end within eight days ends there.
+    /// When the current window closes (exclusive), or `None` if it is closed. The result is at most eight days ahead.
     #[must_use]
     pub fn closes_at(&self, now: Timestamp) -> Option<Timestamp> {
         let mut spans = self.spans(now).into_iter();
@@ -93,13 +91,13 @@ impl Window {
         Some(end)
     }
 
-    /// When it opens next; now while it is open, none if it never does.
+    /// When the window next opens. Returns `now` if it is open, and `None` if it never opens.
     #[must_use]
     pub fn opens_at(&self, now: Timestamp) -> Option<Timestamp> {
         self.spans(now).into_iter().find(|(_, to)| now < *to).map(|(from, _)| from.max(now))
     }
 
-    /// What the days list means at midnight, where it is not what it looks like.
+    /// An explanation, if the window crosses midnight on only some days and so may not behave as intended.
     #[must_use]
     pub fn midnight_warning(&self) -> Option<String> {
         if self.start <= self.end || self.days.is_empty() || self.days.len() == 7 {
@@ -107,13 +105,13 @@ impl Window {
         }
         let (start, end) = (self.start.strftime("%H:%M"), self.end.strftime("%H:%M"));
         Some(format!(
-            "kured asks for today's weekday: {} opens on the named days from 00:00 to {end} and from {start} to 24:00, not on \
-             the mornings after them",
+            "kured checks the current weekday, so {} is open on the listed days from 00:00 to {end} and from \
+             {start} to 24:00, not on the following mornings",
             self.description
         ))
     }
 
-    /// Openings from today on, in order; one of a day may end where that of the next begins.
+    /// The open intervals from today on, in order. Consecutive intervals may be adjacent.
     fn spans(&self, now: Timestamp) -> Vec<(Timestamp, Timestamp)> {
         let mut date = now.to_zoned(self.zone.clone()).date();
         let mut spans = Vec::new();
@@ -130,7 +128,7 @@ impl Window {
     fn spans_of(&self, date: Date, spans: &mut Vec<(Timestamp, Timestamp)>) {
         let at = |date: Date, time: Time| -> Option<Zoned> { date.to_datetime(time).to_zoned(self.zone.clone()).ok() };
         let start = at(date, self.start);
-        // The last second counts as a whole.
+        // The last second is included.
         let end = at(date, self.end).and_then(|end| end.checked_add(1.second()).ok());
         let midnight = at(date, Time::midnight());
         let tomorrow = date.tomorrow().ok().and_then(|next| at(next, Time::midnight()));
@@ -148,7 +146,7 @@ impl Window {
     }
 }
 
-/// `mon`, `Monday`, `mo`, or a number from Sunday.
+/// Parses `mon`, `Monday`, `mo`, or a number where 0 is Sunday.
 fn weekday(text: &str) -> Option<Weekday> {
     if let Ok(number) = text.parse::<i8>() {
         return Weekday::from_sunday_zero_offset(number).ok();
@@ -167,7 +165,8 @@ fn weekday(text: &str) -> Option<Weekday> {
     days.into_iter().find(|(name, _)| known(name)).map(|(_, day)| day)
 }
 
-/// Go's formats `15:04`, `15:04:05`, `03:04pm`, `15`, `03pm`: two digits but for the hour of 24.
+/// Parses Go's layouts `15:04`, `15:04:05`, `03:04pm`, `15` and `03pm`. Every field needs two digits, except a 24-hour
+/// hour.
 fn time(text: &str) -> Option<Time> {
     let (clock, noon) = match (text.strip_suffix("am"), text.strip_suffix("pm")) {
         (Some(clock), _) => (clock, Some(false)),
@@ -228,7 +227,7 @@ mod tests {
             ("a number is a day", &["--reboot-days=5"], "2026-11-27T12:00:00Z", true),
             ("Sunday is 0", &["--reboot-days=0"], "2026-11-29T12:00:00Z", true),
             ("the zone's day", &["--reboot-days=sat", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", true),
-            ("not ours", &["--reboot-days=fri", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", false),
+            ("not the UTC day", &["--reboot-days=fri", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", false),
             ("no day is never", &["--reboot-days="], "2026-11-27T12:00:00Z", false),
             ("half a day", &["--start-time=03:00pm", "--end-time=11pm"], "2026-11-27T16:00:00Z", true),
         ];
@@ -239,7 +238,7 @@ mod tests {
 
     #[test]
     fn computes_next_open_and_close() {
-        // Name, flags, now, next opening, end of the present one.
+        // Name, flags, now, next open time, close time of the current window.
         let rows: [(&str, &[&str], &str, Option<&str>, Option<&str>); 7] = [
             ("before", &["--start-time=22:00"], "2026-11-27T12:00:00Z", Some("2026-11-27T22:00:00Z"), None),
             ("after", &["--end-time=04:00"], "2026-11-27T12:00:00Z", Some("2026-11-28T00:00:00Z"), None),
@@ -278,7 +277,7 @@ mod tests {
             assert_eq!(window.opens_at(at(now)), opening.map(at), "{row}");
             assert_eq!(window.closes_at(at(now)), end.map(at), "{row}");
         }
-        // The default never closes for good: each day's last second ends where the next day begins.
+        // The default window never closes, because each day's interval ends where the next one starts.
         let always = window(&[]).expect("a window");
         assert!(always.closes_at(at("2026-11-27T12:00:00Z")).expect("open") > at("2026-12-04T00:00:00Z"));
     }
@@ -298,15 +297,15 @@ mod tests {
     #[test]
     fn reports_invalid_flags() {
         let rows: [(&str, &str); 9] = [
-            ("--reboot-days=weekend", "--reboot-days is `weekend`: wanted days such as mon"),
-            ("--reboot-days=7", "--reboot-days is `7`"),
-            ("--start-time=25:00", "--start-time is `25:00`: wanted a time such as 22:00"),
-            ("--start-time=10:5", "--start-time is `10:5`"),
-            ("--end-time=3pm", "--end-time is `3pm`"),
-            ("--end-time=", "--end-time is ``"),
-            ("--end-time=13:00pm", "--end-time is `13:00pm`"),
-            ("--time-zone=Local", "--time-zone is `Local`"),
-            ("--time-zone=Europe/Nowhere", "--time-zone is `Europe/Nowhere`: wanted a zone"),
+            ("--reboot-days=weekend", "--reboot-days has invalid value `weekend`: expected days such as mon"),
+            ("--reboot-days=7", "--reboot-days has invalid value `7`"),
+            ("--start-time=25:00", "--start-time has invalid value `25:00`: expected a time such as 22:00"),
+            ("--start-time=10:5", "--start-time has invalid value `10:5`"),
+            ("--end-time=3pm", "--end-time has invalid value `3pm`"),
+            ("--end-time=", "--end-time has invalid value ``"),
+            ("--end-time=13:00pm", "--end-time has invalid value `13:00pm`"),
+            ("--time-zone=Local", "--time-zone has invalid value `Local`"),
+            ("--time-zone=Europe/Nowhere", "--time-zone has invalid value `Europe/Nowhere`: expected a zone"),
         ];
         for (arg, expected) in rows {
             let error = window(&[arg]).expect_err(arg).to_string();

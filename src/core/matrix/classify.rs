@@ -1,39 +1,40 @@
-//! From what an API server answered to a verdict on one cell.
+//! Classifies an API server's responses into the verdict on one cell.
 //!
-//! Two reads make a cell. The *fresh dial* is an upgrade request for a kubelet path that does not exist: the API
-//! server must open a new connection for it, and the kubelet's own raw 404 proves that connection. *Health* is a plain
-//! GET of the kubelet's `/healthz`: it may run over an old connection while new ones fail, so alone it proves nothing.
+//! A cell takes two requests. The *fresh dial* is an upgrade request for a kubelet URL that does not exist. The API
+//! server must open a new connection for it, and the kubelet's raw 404 verifies that connection. The *health check* is
+//! a plain GET of the kubelet's `/healthz`. It may reuse an old connection while new ones fail, so it is not sufficient
+//! alone.
 //!
-//! An answer of the API server itself always carries `Audit-Id`; what the kubelet answered to an upgrade is passed on
-//! raw, without it. Both were measured with API server and kubelet 1.34.4.
+//! The API server's own responses always carry `Audit-Id`. A kubelet's response to an upgrade is passed through without
+//! it (measured on Kubernetes 1.34.4).
 
 use serde::Deserialize;
 
 use super::{CellVerdict, Readiness};
 
-/// How a request to an API server ended.
+/// The outcome of a request to an API server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeResult {
-    /// It answered.
+    /// The API server responded.
     Response(Response),
-    /// It did not answer within so many seconds.
+    /// The request timed out.
     TimedOut {
         /// The limit that was reached, in seconds.
         seconds: u64,
     },
-    /// No connection, or one that was cut before the answer.
+    /// The connection failed or closed before the response.
     NoConnection {
-        /// The error's text.
+        /// The error message.
         detail: String,
     },
-    /// A connection whose certificate could not be verified.
+    /// The server's certificate could not be verified.
     Tls {
-        /// The error's text.
+        /// The error message.
         detail: String,
     },
     /// The request was never sent.
     NotSent {
-        /// Why.
+        /// The cause.
         detail: String,
     },
 }
@@ -53,11 +54,11 @@ pub struct Response {
     pub body: String,
 }
 
-/// A verdict and what to tell people.
+/// A verdict and its description.
 pub type CellResult = (CellVerdict, String);
 
-/// What a forbidden probe needs.
-const REQUIRED_PERMISSION: &str = "the probe needs the right to `get` `nodes/proxy`";
+/// The remedy for a forbidden probe.
+const REQUIRED_PERMISSION: &str = "the probe needs permission to `get` `nodes/proxy`";
 
 /// The parts of a `Status` that are read.
 #[derive(Debug, Default, Deserialize)]
@@ -74,7 +75,7 @@ impl Response {
         serde_json::from_str::<Status>(&self.body).ok().filter(|status| status.kind == "Status")
     }
 
-    /// What it says, in one line: the message of a `Status`, else the beginning of the body.
+    /// The message of a `Status`, or else the start of the body, on one line.
     fn text(&self) -> String {
         let text = self.status_object().map_or_else(|| self.body.clone(), |status| status.message);
         one_line(&text)
@@ -85,14 +86,14 @@ impl Response {
         media_type.trim().eq_ignore_ascii_case("text/plain")
     }
 
-    /// `HTTP 503: text`, for people.
+    /// Formats the response as `HTTP 503: text`.
     fn summary(&self) -> String {
         let text = self.text();
         if text.is_empty() { format!("HTTP {}", self.status) } else { format!("HTTP {}: {text}", self.status) }
     }
 }
 
-/// Text of the cluster made fit for a line: no control characters, at most 300 characters.
+/// Reduces text from the cluster to one line of at most 300 characters, without control characters.
 #[must_use]
 pub fn one_line(text: &str) -> String {
     const LIMIT: usize = 300;
@@ -104,7 +105,7 @@ pub fn one_line(text: &str) -> String {
     line
 }
 
-/// Judges the answer to the upgrade request for a path that the kubelet does not serve.
+/// Classifies the result of the upgrade request for a URL that the kubelet does not serve.
 #[must_use]
 pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
     let response = match result {
@@ -112,61 +113,60 @@ pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
         other => return without_response(other, server),
     };
     if !response.http_1_1 {
-        return unknown("Upgrade header lost: answered over HTTP/2, which cannot carry it");
+        return unknown("Upgrade header lost: the response came over HTTP/2, which does not support it");
     }
     match response.status {
         101 | 200..=299 => unknown(format!(
-            "Upgrade header lost on the way, an old connection may have answered ({})",
+            "Upgrade header lost in transit, so an old connection may have been used ({})",
             response.summary()
         )),
         _ if response.audit_id => classify_server_response(response),
         404 if response.is_plain_text() => {
-            (CellVerdict::Green, "the kubelet answered over a fresh connection".to_owned())
+            (CellVerdict::Green, "the kubelet responded over a fresh connection".to_owned())
         }
         401 | 403 => (
             CellVerdict::Unhealthy,
-            format!("the path is whole, but the kubelet refuses this API server ({})", response.summary()),
+            format!("the kubelet is reachable but rejects this API server ({})", response.summary()),
         ),
-        _ => unknown(format!("an answer that is neither the API server's nor a kubelet's ({})", response.summary())),
+        _ => unknown(format!("the response is from neither the API server nor a kubelet ({})", response.summary())),
     }
 }
 
-/// An answer to the upgrade request that the API server itself gave: the dial failed, or was never tried.
+/// Classifies the API server's own response to the upgrade request. The dial failed or was never attempted.
 fn classify_server_response(response: &Response) -> CellResult {
     let summary = response.summary();
     match response.status {
-        // A kubelet answer below 400 to the path. It does not serve the path, so this is not expected; but a kubelet
-        // answered, over a fresh connection.
+        // The kubelet returned a status below 400. That is unexpected, but it still verifies a fresh connection.
         500 if response.text().contains("invalid upgrade response") => {
-            (CellVerdict::Green, format!("the kubelet answered over a fresh connection ({summary})"))
+            (CellVerdict::Green, format!("the kubelet responded over a fresh connection ({summary})"))
         }
-        // A fault of the Node object (no address to dial), not of the path; the cell is broken all the same.
+        // The Node object is at fault, not the network, but the path is still broken.
         500 if response.text().contains("no preferred addresses found") => {
-            (CellVerdict::Broken, format!("the Node has no address that the API server would dial ({summary})"))
+            (CellVerdict::Broken, format!("the Node has no address that the API server can dial ({summary})"))
         }
-        // 502: k3s before 1.22 passed its tunnel's answer on as it was.
+        // k3s before 1.22 passes its tunnel's 502 through unchanged.
         500 | 502 | 503 | 504 => (CellVerdict::Broken, explain_failure(response)),
         _ => classify_rejection(response),
     }
 }
 
-/// Answers that mean the same for both reads: the API server did not even try.
+/// Classifies a request that the API server rejected without dialing the kubelet.
 fn classify_rejection(response: &Response) -> CellResult {
     let summary = response.summary();
     match response.status {
         404 if response.status_object().is_some_and(|status| status.reason == "NotFound") => {
-            unknown(format!("this API server knows no such node ({summary})"))
+            unknown(format!("node not found on this API server ({summary})"))
         }
-        401 => unknown(format!("this API server rejects our credentials ({summary})")),
+        401 => unknown(format!("this API server rejects maint's credentials ({summary})")),
         403 => unknown(format!(
-            "forbidden: {REQUIRED_PERMISSION}; newer Kubernetes may want `create` too, if it worked before an upgrade ({summary})"
+            "forbidden: {REQUIRED_PERMISSION}; newer Kubernetes versions may also require `create` ({summary})"
         )),
         429 => unknown(format!("throttled by this API server ({summary})")),
-        _ => unknown(format!("an answer that proves nothing ({summary})")),
+        _ => unknown(format!("inconclusive response ({summary})")),
     }
 }
 
-/// Judges the answer to the plain GET of the kubelet's `/healthz`.
+/// Classifies the result of the GET of the kubelet's `/healthz`.
 #[must_use]
 pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
     let response = match result {
@@ -176,25 +176,25 @@ pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
     let from_server = response.status_object().is_some();
     let summary = response.summary();
     match response.status {
-        200 if response.body.trim() == "ok" => (CellVerdict::Green, "healthz says ok".to_owned()),
-        200..=299 => unknown(format!("healthz answers without saying ok ({summary})")),
+        200 if response.body.trim() == "ok" => (CellVerdict::Green, "healthz ok".to_owned()),
+        200..=299 => unknown(format!("healthz did not return ok ({summary})")),
         500 if !from_server && !failing_checks(&response.body).is_empty() => (
             CellVerdict::Unhealthy,
             format!("the kubelet is not healthy: {} failing", failing_checks(&response.body).join(", ")),
         ),
         401 | 403 if !from_server && response.is_plain_text() => {
-            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({summary})"))
+            (CellVerdict::Unhealthy, format!("the kubelet rejects this API server ({summary})"))
         }
-        // A transport failure, as the API server reports it; k3s before 1.22 passed its tunnel's text on.
+        // A transport failure reported by the API server. k3s before 1.22 passes its tunnel's text through.
         500 | 502..=504 if from_server => (CellVerdict::Broken, explain_failure(response)),
         502 | 503 if response.audit_id => (CellVerdict::Broken, explain_failure(response)),
-        500 | 502..=504 => unknown(format!("an answer that is neither the API server's nor a kubelet's ({summary})")),
+        500 | 502..=504 => unknown(format!("the response is from neither the API server nor a kubelet ({summary})")),
         _ => classify_rejection(response),
     }
 }
 
-/// Judges the answer to a request for a pod's log. That no old connection carried it is for [`super::pace`] to ensure.
-/// What the pod wrote is never shown.
+/// Classifies the result of a pod log request. [`super::rate_limit`] ensures that no old connection is reused. The
+/// log's content is never shown.
 #[must_use]
 pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
     let response = match result {
@@ -204,24 +204,24 @@ pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
     let (text, summary) = (response.text(), response.summary());
     match response.status {
         200 if response.audit_id => (CellVerdict::Green, "the kubelet served a pod's log".to_owned()),
-        status @ 200..=299 => unknown(format!("an answer that is no log from an API server (HTTP {status})")),
-        _ if !response.audit_id => unknown(format!("an answer that is not the API server's ({summary})")),
-        // Go's client puts the request before what kept it from an answer.
+        status @ 200..=299 => unknown(format!("the response is not a pod log from an API server (HTTP {status})")),
+        _ if !response.audit_id => unknown(format!("the response is not from the API server ({summary})")),
+        // Go's HTTP client prefixes a transport error with the request.
         500 | 502..=504 if text.contains("Get \"https://") => (CellVerdict::Broken, explain_failure(response)),
         500 if text.contains("no preferred addresses found") => classify_server_response(response),
-        // The API server ends a kubelet's error with what was asked for.
+        // The API server appends the requested resource to a kubelet's error.
         401 | 403 if text.contains("( pods/log ") => {
-            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({summary})"))
+            (CellVerdict::Unhealthy, format!("the kubelet rejects this API server ({summary})"))
         }
-        403 => {
-            unknown(format!("forbidden: the probe needs the right to `get` `pods/log`, see deploy/pod-log ({summary})"))
-        }
-        400 | 404 => unknown(format!("the pod is gone, or its container does not run ({summary})")),
+        403 => unknown(format!(
+            "forbidden: the probe needs permission to `get` `pods/log`; see deploy/pod-log ({summary})"
+        )),
+        400 | 404 => unknown(format!("the pod is gone, or its container is not running ({summary})")),
         _ => classify_rejection(response),
     }
 }
 
-/// Whether the API server says that it dialled in vain: then it has no connection to that kubelet.
+/// Whether the API server reports a failed dial, which means that it has no connection to the kubelet.
 #[must_use]
 pub fn dial_failed(result: &ProbeResult) -> bool {
     const SIGNS: [&str; 5] = ["while dialing", "dial tcp", "dialing proxy", "failed to find Session", "TLS handshake"];
@@ -229,7 +229,8 @@ pub fn dial_failed(result: &ProbeResult) -> bool {
     pod_log(result, &Readiness::Ready).0 == CellVerdict::Broken && SIGNS.iter().any(|sign| response.body.contains(sign))
 }
 
-/// The names of failing checks in a verbose health answer: lines `[-]etcd failed: reason withheld`.
+/// Extracts the failing checks from a verbose health response, which has lines such as `[-]etcd failed: reason
+/// withheld`.
 #[must_use]
 pub fn failing_checks(body: &str) -> Vec<String> {
     body.lines()
@@ -240,85 +241,87 @@ pub fn failing_checks(body: &str) -> Vec<String> {
         .collect()
 }
 
-/// What a transport failure's text means, where it is known, before the text itself.
+/// Describes a transport failure: its likely cause, followed by the original text.
 fn explain_failure(response: &Response) -> String {
     let text = response.text();
     let has = |part: &str| text.contains(part);
     let meaning = if has("code 503: 503 Service Unavailable") {
-        "an HTTP proxy or load balancer sits in the path"
+        "an HTTP proxy or load balancer is in the path"
     } else if has("code 502") || has("failed to find Session") {
         "no tunnel from this API server to the node, or its kubelet is down"
     } else if has("x509: certificate is valid for") {
-        "another kubelet answered, or the node's address changed"
+        "another kubelet responded, or the node's address changed"
     } else if has("x509: ") {
         "the API server does not trust the kubelet's certificate"
     } else if has("dialing proxy") || (has("127.0.0.1:") && has("connection refused") && !has(":10250")) {
-        "the API server's own tunnel endpoint does not answer"
+        "the API server's own tunnel endpoint does not respond"
     } else if has("i/o timeout") || has("connection timed out") {
-        "the node does not answer"
+        "the node does not respond"
     } else if has("connection refused") {
-        "the kubelet does not listen"
+        "the kubelet is not listening"
     } else if has("no route to host") || has("network is unreachable") {
         "no route from this API server to the node"
     } else if has("client connection lost") {
-        "the connection to the kubelet went dead"
+        "the connection to the kubelet was lost"
     } else {
         "the API server could not reach the kubelet"
     };
     format!("{meaning} ({})", response.summary())
 }
 
-/// No response: the path's fault if the API server itself works, else the server's.
+/// Classifies a missing response. The path is at fault if the API server is ready. Otherwise the API server is.
 fn without_response(result: &ProbeResult, server: &Readiness) -> CellResult {
     let what = match result {
-        // A response is judged before; what it says is shown all the same.
+        // Callers handle responses, so this arm is only a fallback.
         ProbeResult::Response(response) => response.summary(),
-        ProbeResult::TimedOut { seconds } => format!("no answer within {seconds} s"),
+        ProbeResult::TimedOut { seconds } => format!("no response within {}", crate::text::duration(*seconds)),
         ProbeResult::NoConnection { detail } => one_line(detail),
         ProbeResult::Tls { detail } => {
-            return (CellVerdict::ServerDown, format!("the API server's certificate fails: {}", one_line(detail)));
+            return (
+                CellVerdict::ServerDown,
+                format!("cannot verify the API server's certificate: {}", one_line(detail)),
+            );
         }
-        ProbeResult::NotSent { detail } => return unknown(format!("not asked: {}", one_line(detail))),
+        ProbeResult::NotSent { detail } => return unknown(format!("not probed: {}", one_line(detail))),
     };
     match server {
-        Readiness::Ready => (CellVerdict::Broken, format!("{what}, while the API server itself is ready")),
+        Readiness::Ready => (CellVerdict::Broken, format!("{what}, although the API server is ready")),
         Readiness::NotReady { failing } if failing.is_empty() => {
-            (CellVerdict::ServerDown, format!("{what}, and the API server says that it is not ready"))
+            (CellVerdict::ServerDown, format!("{what}, and the API server is not ready"))
         }
-        Readiness::NotReady { failing } => (
-            CellVerdict::ServerDown,
-            format!("{what}, and the API server says that it is not ready ({})", failing.join(", ")),
-        ),
+        Readiness::NotReady { failing } => {
+            (CellVerdict::ServerDown, format!("{what}, and the API server is not ready ({})", failing.join(", ")))
+        }
         Readiness::Unreachable { detail } => {
-            (CellVerdict::ServerDown, format!("the API server does not answer: {}", one_line(detail)))
+            (CellVerdict::ServerDown, format!("the API server does not respond: {}", one_line(detail)))
         }
         Readiness::Unknown { detail } => {
-            unknown(format!("{what}, and whether the API server works is not known ({})", one_line(detail)))
+            unknown(format!("{what}, and the API server's state is unknown ({})", one_line(detail)))
         }
     }
 }
 
-/// Both reads make the cell: green only if the fresh dial is whole and health says ok. Health is none where the dial
-/// already failed.
+/// Combines both results. The cell passes only if the fresh dial and the health check both pass. `health` is `None` if
+/// the dial failed.
 #[must_use]
 pub fn cell(dial: CellResult, health: Option<CellResult>) -> CellResult {
     match (dial, health) {
         ((CellVerdict::Green, _), Some((CellVerdict::Green, _))) => {
-            (CellVerdict::Green, "fresh dial whole, healthz ok".to_owned())
+            (CellVerdict::Green, "fresh dial ok, healthz ok".to_owned())
         }
         ((CellVerdict::Green, _), Some((verdict, detail))) => {
-            (verdict, format!("the fresh dial is whole, but healthz: {detail}"))
+            (verdict, format!("fresh dial ok, but healthz: {detail}"))
         }
-        ((CellVerdict::Green, _), None) => unknown("the fresh dial is whole, healthz was not asked"),
+        ((CellVerdict::Green, _), None) => unknown("fresh dial ok, but healthz was not probed"),
         ((verdict, detail), Some((CellVerdict::Green, _))) => {
-            (verdict, format!("{detail}; healthz still says ok, over an old connection"))
+            (verdict, format!("{detail}; healthz still passes over an old connection"))
         }
         (dial, Some(health)) if severity(health.0) > severity(dial.0) => health,
         (dial, _) => dial,
     }
 }
 
-/// Order of verdicts: what is proven bad outweighs what is not known.
+/// Ranks verdicts. A confirmed failure outranks an unknown.
 const fn severity(verdict: CellVerdict) -> u8 {
     match verdict {
         CellVerdict::Green => 0,
@@ -333,13 +336,15 @@ fn unknown(detail: impl Into<String>) -> CellResult {
     (CellVerdict::Unknown, detail.into())
 }
 
-/// Judges the answer of an API server to `GET /readyz?verbose` at its own address.
+/// Classifies the result of `GET /readyz?verbose` at an API server's own address.
 #[must_use]
 pub fn readiness(result: &ProbeResult) -> Readiness {
     let response = match result {
         ProbeResult::Response(response) => response,
         ProbeResult::TimedOut { seconds } => {
-            return Readiness::Unreachable { detail: format!("no answer within {seconds} s") };
+            return Readiness::Unreachable {
+                detail: format!("no response within {}", crate::text::duration(*seconds)),
+            };
         }
         ProbeResult::NoConnection { detail } => return Readiness::Unreachable { detail: one_line(detail) },
         ProbeResult::Tls { detail } => {
@@ -349,21 +354,21 @@ pub fn readiness(result: &ProbeResult) -> Readiness {
     };
     match response.status {
         200 => Readiness::Ready,
-        // 500: checks failed. 503: it starts or shuts down (k3s says `runtime core not ready`).
+        // 500: checks failed. 503: the server is starting or stopping (k3s returns `runtime core not ready`).
         500..=599 => {
             let failing = failing_checks(&response.body);
             let failing = if failing.is_empty() { vec![response.summary()] } else { failing };
             Readiness::NotReady { failing }
         }
-        401 => Readiness::Unknown { detail: format!("it rejects our credentials ({})", response.summary()) },
+        401 => Readiness::Unknown { detail: format!("it rejects maint's credentials ({})", response.summary()) },
         403 => Readiness::Unknown {
             detail: format!(
-                "it forbids /readyz; ClusterRole system:public-info-viewer allows it ({})",
+                "/readyz is forbidden; ClusterRole system:public-info-viewer grants access ({})",
                 response.summary()
             ),
         },
-        429 => Readiness::Unknown { detail: format!("it throttles ({})", response.summary()) },
-        _ => Readiness::Unknown { detail: format!("an answer that proves nothing ({})", response.summary()) },
+        429 => Readiness::Unknown { detail: format!("the request was throttled ({})", response.summary()) },
+        _ => Readiness::Unknown { detail: format!("inconclusive response ({})", response.summary()) },
     }
 }
 

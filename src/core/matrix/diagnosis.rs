@@ -1,8 +1,9 @@
-//! What a sweep means for a person: what is broken, whom to suspect, what helped before, and that maint will not do it.
+//! Explains a sweep to the user: what is broken, the likely cause and the known remedy. maint never applies the remedy
+//! itself.
 //!
-//! A cell says that a dial failed; which of kubelet, tunnel, network and API server is to blame only the cells beside it
-//! tell ([`super::pattern`]), and the sweeps before it ([`super::history`]). Everything here is a guess in the order of
-//! what was seen in known cases (k3s#13149, k3s#14629, rke2#7899), and is told as one. maint restarts nothing.
+//! One cell only shows that a dial failed. The neighboring cells ([`super::pattern`]) and earlier sweeps
+//! ([`super::history`]) suggest whether the kubelet, the tunnel, the network or the API server is at fault. The
+//! diagnosis is a heuristic based on known cases (k3s#13149, k3s#14629, rke2#7899).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +15,11 @@ use super::{Cell, CellVerdict};
 use crate::api::Reason;
 
 crate::api::names! {
-    /// What is wrong with a matrix, in one word.
+    /// A one-word classification of a matrix.
     Shape, "matrix shape", {
-        /// Every pair that was asked is whole.
+        /// Every probed path is reachable.
         Healthy = "whole",
-        /// One API server does not reach one kubelet.
+        /// One API server cannot reach one kubelet.
         Pair = "pair",
         /// No API server reaches one kubelet.
         Column = "column",
@@ -26,33 +27,33 @@ crate::api::names! {
         Row = "row",
         /// No API server reaches any other node's kubelet.
         Everything = "everything",
-        /// An API server does not answer.
+        /// An API server does not respond.
         ServerDown = "server-down",
-        /// A kubelet is reached and is not healthy.
+        /// A kubelet is reachable but unhealthy.
         Unhealthy = "unhealthy",
-        /// Pairs that come and go over sweeps, and are whole in the last one.
+        /// Paths flapped across sweeps and are reachable in the last one.
         Flapping = "flapping",
-        /// Pairs that were not whole in an earlier sweep and are in the last one.
+        /// Paths failed in an earlier sweep and are reachable in the last one.
         Healed = "healed",
         /// More than one of these.
         Several = "several",
-        /// Nothing is proven broken, and something could not be judged.
+        /// No path is known to be broken, but some could not be evaluated.
         Unknown = "unknown",
     }
 }
 
-/// A pair as it was seen.
+/// A borrowed view of one cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ObservedCell<'a> {
     /// The API server.
     pub server: &'a str,
     /// The node.
     pub node: &'a str,
-    /// The API server runs on this node.
+    /// Whether the API server runs on this node.
     pub diagonal: bool,
-    /// What the cell says.
+    /// The verdict.
     pub verdict: CellVerdict,
-    /// What was answered.
+    /// A description of the result.
     pub detail: &'a str,
 }
 
@@ -63,18 +64,18 @@ impl<'a> From<&'a Cell> for ObservedCell<'a> {
     }
 }
 
-/// What is known besides the last sweep. The default knows nothing.
+/// Information in addition to the last sweep. The default is empty.
 #[derive(Debug, Clone, Default)]
 pub struct Context<'a> {
     /// Nodes whose `Ready` condition is known, and whether it is True.
     pub ready: BTreeMap<&'a str, bool>,
-    /// What every pair did over several sweeps, the last one included; empty if there was only one.
+    /// The history of each path, including the last sweep. Empty if there was only one sweep.
     pub histories: BTreeMap<(&'a str, &'a str), PathHistory>,
-    /// Not every pair of the matrix was asked.
+    /// Whether only part of the matrix was probed.
     pub partial: bool,
 }
 
-/// One API server and one node.
+/// The path from one API server to one node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PathId {
@@ -84,55 +85,55 @@ pub struct PathId {
     pub node: String,
 }
 
-/// One thing that is wrong.
+/// One problem in the matrix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
     /// Its shape.
     pub shape: Shape,
-    /// What is wrong: the beginning of a sentence.
+    /// What is wrong. This is the first part of the sentence.
     pub what: String,
-    /// Whom to suspect and what helped in known cases: the rest of the sentence, without full stop.
+    /// The likely cause and remedy. This is the rest of the sentence, without a period.
     pub advice: String,
-    /// Whose runbook tells more.
+    /// The reason code, which selects the runbook.
     pub reason: Reason,
-    /// It comes and goes over the sweeps that were asked.
+    /// Whether a path flapped across the sweeps.
     pub flapping: bool,
-    /// The pairs, rows first.
+    /// The affected paths, in row-major order.
     pub pairs: Vec<PathId>,
 }
 
 impl Problem {
-    /// The whole sentence, without full stop.
+    /// The full sentence, without a period.
     #[must_use]
     pub fn sentence(&self) -> String {
         format!("{}; {}", self.what, self.advice)
     }
 
-    /// Whether something is proven to be or to have been broken.
+    /// Whether a path is or was confirmed broken.
     #[must_use]
     pub fn is_broken(&self) -> bool {
         self.shape != Shape::Unknown
     }
 }
 
-/// What a sweep means.
+/// The diagnosis of a sweep.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Diagnosis {
-    /// All of it in one word.
+    /// The overall classification.
     pub shape: Shape,
-    /// What is wrong, worst first.
+    /// The problems, most severe first.
     pub problems: Vec<Problem>,
 }
 
-/// Names that a sentence spells out; the rest is counted.
+/// Maximum number of names in a message. The rest are counted.
 const SHOWN: usize = 5;
 
-/// What maint says of every advice that is an act.
-const NOT_BY_MAINT: &str = "maint will not do it";
+/// Appended to any advice that requires an action.
+const NOT_BY_MAINT: &str = "maint does not fix this automatically";
 
-/// Says what a sweep means.
+/// Diagnoses a sweep.
 #[must_use]
 pub fn diagnose<'a>(cells: &[ObservedCell<'a>], context: &Context<'a>) -> Diagnosis {
     let analyzer = Analyzer::new(cells, context);
@@ -154,7 +155,7 @@ pub fn diagnose<'a>(cells: &[ObservedCell<'a>], context: &Context<'a>) -> Diagno
 struct Analyzer<'a, 'c> {
     cells: &'c [ObservedCell<'a>],
     context: &'c Context<'a>,
-    // Taken once, since a large matrix may have thousands of groups.
+    // Precomputed, because a large matrix may have thousands of groups.
     columns: BTreeMap<&'a str, Vec<&'c ObservedCell<'a>>>,
     passed: usize,
     unknown: usize,
@@ -175,10 +176,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         let flapping = histories.flatten().find(PathHistory::is_flapping);
         let (what, mut advice) = text;
         if let (Some(history), false) = (flapping, shape == Shape::Flapping) {
-            advice = format!(
-                "it comes and goes (not whole in {} of {} sweeps); {advice}",
-                history.failed, history.evaluated
-            );
+            advice = format!("it is flapping (failed in {} of {} sweeps); {advice}", history.failed, history.evaluated);
         }
         let named = |(server, node): &(&str, &str)| PathId { server: (*server).to_owned(), node: (*node).to_owned() };
         let paths = paths.iter().map(named).collect();
@@ -191,8 +189,8 @@ impl<'a, 'c> Analyzer<'a, 'c> {
             down.entry(cell.server).or_default().push(cell);
         }
         let of = |(server, row): (&str, Vec<&ObservedCell<'_>>)| {
-            let what = format!("API server {server} does not answer, so no kubelet is reached through it");
-            let advice = format!("bringing it back is for a person, {NOT_BY_MAINT}");
+            let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
+            let advice = format!("restore the API server; {NOT_BY_MAINT}");
             let paths: Vec<(&str, &str)> = row.iter().map(|cell| (cell.server, cell.node)).collect();
             self.problem(Shape::ServerDown, Reason::APIServerUnreachable, (what, advice), &paths)
         };
@@ -217,7 +215,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         pattern::groups(&results).iter().map(of).collect()
     }
 
-    /// What is broken, as the beginning of a sentence.
+    /// Describes what is broken.
     fn describe(&self, group: &Group<'_>) -> String {
         match (group.pattern, group.server, group.node) {
             (Pattern::Pair, Some(server), Some(node))
@@ -226,23 +224,23 @@ impl<'a, 'c> Analyzer<'a, 'c> {
                 format!("API server {server} has no session to {node}'s agent")
             }
             (Pattern::Pair, Some(server), Some(node)) => {
-                format!("API server {server} does not reach the kubelet of node {node} by a fresh connection")
+                format!("API server {server} cannot open a connection to the kubelet on {node}")
             }
             (Pattern::Column, _, Some(node)) if group.diagonal_broken == Some(false) => {
-                format!("no other API server than its own reaches the kubelet of node {node} by a fresh connection")
+                format!("only the API server on {node} can open a connection to its kubelet")
             }
             (Pattern::Column, _, Some(node)) => {
-                format!("no API server reaches the kubelet of node {node} by a fresh connection")
+                format!("no API server can open a connection to the kubelet on {node}")
             }
             (Pattern::Row, Some(server), _) => {
-                format!("API server {server} reaches no other node's kubelet by a fresh connection")
+                format!("API server {server} cannot open a connection to any other node's kubelet")
             }
-            _ => "no API server reaches any other node's kubelet by a fresh connection".to_owned(),
+            _ => "no API server can open a connection to any other node's kubelet".to_owned(),
         }
     }
 
-    /// Every answer is the one of a tunnel that has no session for the node. A dead kubelet behind a working tunnel gives
-    /// the same text, but where others reach that kubelet it is not dead.
+    /// Whether every failure is a tunnel without a session for the node. A dead kubelet gives the same error, so
+    /// another API server must reach that kubelet.
     fn is_missing_session(&self, group: &Group<'_>) -> bool {
         let tunnel = |cell: &ObservedCell<'_>| {
             cell.detail.contains("code 502") || cell.detail.contains("failed to find Session")
@@ -253,7 +251,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         members.peek().is_some() && members.all(tunnel) && column().any(reached)
     }
 
-    /// What the pairs beside a group say, where they all say the same.
+    /// A note on the paths outside a group, if none of them is broken.
     fn describe_other_paths(&self, group: &Group<'_>) -> &'static str {
         let others = self.cells.len().saturating_sub(group.cells.len());
         if others == 0 || group.pattern == Pattern::Everything {
@@ -261,39 +259,41 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         }
         match (self.passed + self.unknown == others, self.unknown > 0 || self.context.partial) {
             (false, _) => "",
-            (true, false) => "every other pair works; ",
-            (true, true) => "every other pair that could be asked works; ",
+            (true, false) => "all other paths work; ",
+            (true, true) => "all other evaluated paths work; ",
         }
     }
 
-    /// Whom to suspect, and what helped in known cases.
+    /// The likely cause and the known remedy.
     fn advice(&self, group: &Group<'_>) -> String {
         match (group.pattern, group.server, group.node) {
-            (Pattern::Pair, Some(_), Some(node)) if group.diagonal_broken.is_some() => format!(
-                "both are on one node, where k3s uses no tunnel, so the kubelet of {node} is the suspect: starting it anew is what is left"
-            ),
+            (Pattern::Pair, Some(_), Some(node)) if group.diagonal_broken.is_some() => {
+                format!("both are on the same node, where k3s uses no tunnel, so try restarting the kubelet on {node}")
+            }
             (Pattern::Pair, Some(_), Some(node)) => {
-                format!("{} is what helped in known cases", reconnect_advice(node))
+                format!("try {}", reconnect_advice(node))
             }
             (Pattern::Column, _, Some(node)) if group.diagonal_broken == Some(false) => format!(
-                "its own API server needs no tunnel to it, so the tunnels of {node} are the suspect and not its kubelet: on k3s restarting k3s there is what helped in known cases"
+                "the local API server needs no tunnel, so the likely cause is the tunnels of {node}, not its \
+                 kubelet; on k3s, try restarting k3s there"
             ),
             (Pattern::Column, _, Some(node)) => match self.context.ready.get(node) {
-                Some(false) => format!(
-                    "node {node} is not Ready, so its kubelet is down or its network is: starting {node} again is what is left"
-                ),
+                Some(false) => {
+                    format!("node {node} is not Ready, so its kubelet or network is down; try restarting {node}")
+                }
                 Some(true) => format!(
-                    "node {node} is Ready all the same, so its tunnels or its port 10250 are the suspect, unless its kubelet went down this minute: {} is what helped in known cases",
+                    "node {node} is Ready, so check its tunnels and port 10250, unless its kubelet has just \
+                     failed; try {}",
                     reconnect_advice(node)
                 ),
-                None => format!(
-                    "the kubelet or agent of {node} is down, or its network is: starting it again is what is left"
-                ),
+                None => format!("the kubelet, agent or network of {node} is down; try restarting it"),
             },
             (Pattern::Row, Some(server), _) => format!(
-                "{server} came late and its peers never dialled it: restarting k3s on {server}, else k3s or k3s-agent on its peers, one at a time, is what helped in known cases"
+                "{server} probably started late and its peers never connected to it; try restarting k3s on \
+                 {server}, then k3s or k3s-agent on its peers, one at a time"
             ),
-            _ => "everything at once: the network, TLS or rights between API servers and kubelets are the suspect, not one node; setting them right is for a person"
+            _ => "no single node is at fault, so check the network, TLS and permissions between the API servers \
+                 and the kubelets"
                 .to_owned(),
         }
     }
@@ -306,16 +306,16 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         let of = |(node, paths): (&str, Vec<(&str, &str)>)| {
             let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
             let what = format!(
-                "the kubelet of node {node} is reached through API server {}, and does not answer that it is healthy",
+                "the kubelet on {node} is reachable through API server {} but does not report healthy",
                 some_of(&through)
             );
-            let advice = format!("looking at the kubelet of {node} is for a person, {NOT_BY_MAINT}");
+            let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
             self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, (what, advice), &paths)
         };
         unhealthy.into_iter().map(of).collect()
     }
 
-    /// Pairs that are whole now and were not in an earlier sweep.
+    /// Reports paths that are reachable now but failed in an earlier sweep.
     fn flapping_or_healed(&self) -> Vec<Problem> {
         let reachable: BTreeSet<(&str, &str)> = self
             .cells
@@ -335,18 +335,21 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         let mut found = Vec::new();
         let flapping = of(PathHistory::is_flapping);
         if !flapping.is_empty() {
-            let what =
-                format!("pairs come and go: {} (API server to node), whole in the last sweep", format_paths(&flapping));
+            let what = format!(
+                "flapping paths (API server to node), reachable in the last sweep: {}",
+                format_paths(&flapping)
+            );
             let advice = format!(
-                "a tunnel that comes and goes is not proven by one green sweep, and some clusters have it for months; watching it with `maint matrix --watch` tells which node it follows; making that node's agent connect again is for a person, {NOT_BY_MAINT}"
+                "one passing sweep does not verify a flapping tunnel, which can persist for months; find the \
+                 affected node with `maint matrix --watch` and reconnect its agent; {NOT_BY_MAINT}"
             );
             found.push(self.problem(Shape::Flapping, Reason::KubeletUnreachable, (what, advice), &flapping));
         }
         let healed = of(PathHistory::has_recovered);
         if !healed.is_empty() {
-            let what = format!("pairs healed while they were asked: {} (API server to node)", format_paths(&healed));
+            let what = format!("paths that recovered between sweeps (API server to node): {}", format_paths(&healed));
             let advice =
-                "after a boot tunnels come and go for some minutes; sweeping again proves that they stay".to_owned();
+                "tunnels flap for a few minutes after a boot, so sweep again to verify that they are stable".to_owned();
             found.push(self.problem(Shape::Healed, Reason::KubeletUnreachable, (what, advice), &healed));
         }
         found
@@ -363,15 +366,15 @@ impl<'a, 'c> Analyzer<'a, 'c> {
             .map(|cell| format!("API server {} to node {} ({})", cell.server, cell.node, cell.detail))
             .collect();
         let shown = some_of(&names.iter().map(String::as_str).collect::<Vec<_>>());
-        let what = format!("{} of {} pairs could not be judged: {shown}", unknown.len(), self.cells.len());
-        let advice = "what could not be asked is not fine".to_owned();
+        let what = format!("{} of {} paths could not be evaluated: {shown}", unknown.len(), self.cells.len());
+        let advice = "an unverified path does not count as reachable".to_owned();
         let paths: Vec<(&str, &str)> = unknown.iter().map(|cell| (cell.server, cell.node)).collect();
         Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, (what, advice), &paths))
     }
 }
 
-/// A cell of which is known whether the fresh dial gets through. A server that is down and an answer that proves nothing
-/// say nothing of a path; an unhealthy kubelet answered, so the path to it is whole.
+/// Whether the cell's fresh dial succeeded. Returns `None` if the API server is down or the result is inconclusive. An
+/// unhealthy kubelet responded, so its path is reachable.
 fn dial_result<'a>(cell: &ObservedCell<'a>) -> Option<DialResult<'a>> {
     let broken = match cell.verdict {
         CellVerdict::Green | CellVerdict::Unhealthy => false,
@@ -382,7 +385,7 @@ fn dial_result<'a>(cell: &ObservedCell<'a>) -> Option<DialResult<'a>> {
 }
 
 fn reconnect_advice(node: &str) -> String {
-    format!("making {node}'s agent connect again (on k3s: restart k3s-agent there, on a server k3s)")
+    format!("reconnecting {node}'s agent (on k3s, restart k3s-agent, or k3s on a server)")
 }
 
 fn some_of(names: &[&str]) -> String {

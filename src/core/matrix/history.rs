@@ -1,38 +1,37 @@
-//! What changed over several sweeps: pairs that come and go, and pairs that healed.
+//! Tracks paths across sweeps to detect flapping and recovery.
 //!
-//! Right after a boot the tunnels of k3s are added, removed and added again, so one green sweep proves little
-//! (rke2#7899); and there are clusters in which single cells fail now and then for months (k3s#13279). A verdict that
-//! proves nothing neither breaks nor heals a pair.
+//! k3s adds and removes tunnels repeatedly after a boot, so one passing sweep is weak evidence (rke2#7899). In some
+//! clusters, single paths fail intermittently for months (k3s#13279). An unknown verdict does not change a path's
+//! state.
 
 use std::collections::BTreeMap;
 
 use super::{CellVerdict, Matrix};
 
-/// What one pair did over the sweeps.
+/// The history of one path across sweeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PathHistory {
-    /// Sweeps in which it could be judged.
+    /// Number of sweeps with a conclusive result.
     pub evaluated: usize,
-    /// Sweeps of those in which it was not whole.
+    /// Number of sweeps in which the path failed.
     pub failed: usize,
-    /// How often it changed between whole and not whole.
+    /// Number of transitions between passing and failing.
     pub changes: usize,
-    /// Whether it was whole when it was judged last; none if it never was.
+    /// Whether the last conclusive result passed, or `None` if there was none.
     pub last_passed: Option<bool>,
 }
 
 impl PathHistory {
-    /// Changes of a pair between whole and not whole from which it is said to come and go. One change is a pair that
-    /// broke or one that healed.
+    /// Number of transitions at which a path counts as flapping. A single transition is a failure or a recovery.
     pub const FLAPPING_CHANGES: usize = 2;
 
-    /// It comes and goes.
+    /// Whether the path is flapping.
     #[must_use]
     pub const fn is_flapping(&self) -> bool {
         self.changes >= Self::FLAPPING_CHANGES
     }
 
-    /// It was not whole in an earlier sweep, is whole in the last, and did not come and go.
+    /// Whether the path failed earlier, passed in the last sweep and is not flapping.
     #[must_use]
     pub fn has_recovered(&self) -> bool {
         !self.is_flapping() && self.failed > 0 && self.last_passed == Some(true)
@@ -51,7 +50,7 @@ impl PathHistory {
     }
 }
 
-/// What every pair did, by API server and node, over sweeps in their order.
+/// The history of each path, keyed by API server and node. `sweeps` must be in chronological order.
 #[must_use]
 pub fn path_histories<'a>(sweeps: impl IntoIterator<Item = &'a Matrix>) -> BTreeMap<(&'a str, &'a str), PathHistory> {
     let mut found: BTreeMap<(&str, &str), PathHistory> = BTreeMap::new();
@@ -68,7 +67,7 @@ mod tests {
 
     #[test]
     fn detects_flapping_and_recovery() {
-        // Signs of one pair over sweeps: judged, red, changes, flaps, healed.
+        // One path across sweeps: (evaluated, failed, changes), flapping, recovered.
         let rows = [
             (".", (1, 0, 0), false, false),
             ("...", (3, 0, 0), false, false),

@@ -1,21 +1,20 @@
-//! What broken cells have in common: one pair, a column, a row, or everything.
+//! Groups broken cells into a single path, a column, a row or the entire matrix.
 //!
-//! A dead kubelet looks like a cut tunnel in one cell: only the cells beside it tell them apart. On k3s and RKE2 every
-//! node keeps a tunnel to every server; a server that joins late can be missing from its peers' sets for hours while
-//! all nodes are Ready (k3s#14629), and a client can believe in a tunnel that the server has lost (k3s#13149). The
-//! diagonal uses no tunnel there, so it proves little and is left out of rows; a broken diagonal in a broken column
-//! points at the kubelet itself.
+//! In one cell, a dead kubelet is indistinguishable from a broken tunnel, so the neighboring cells decide. On k3s and
+//! RKE2, every node keeps a tunnel to every server. A server that joins late can lack tunnels for hours while all nodes
+//! are Ready (k3s#14629), and an agent can keep a tunnel that the server has lost (k3s#13149). Diagonal cells use no
+//! tunnel, so rows ignore them. A broken diagonal in a broken column indicates the kubelet itself.
 //!
-//! What a person is told of them is in [`super::diagnosis`].
+//! [`super::diagnosis`] turns the groups into messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 crate::api::names! {
-    /// The shape that broken cells make, from the smallest to the largest.
+    /// The shape of a group of broken cells, from smallest to largest.
     Pattern, "pattern", {
         /// One API server and one node.
         Pair = "pair",
-        /// Every API server that could be judged, and one node.
+        /// Every API server with a conclusive result, and one node.
         Column = "column",
         /// One API server, and every node but its own.
         Row = "row",
@@ -24,16 +23,16 @@ crate::api::names! {
     }
 }
 
-/// A cell of which is known whether a fresh dial gets through. Cells that prove nothing are not among them.
+/// A cell whose fresh dial has a conclusive result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DialResult<'a> {
     /// The API server.
     pub server: &'a str,
     /// The node.
     pub node: &'a str,
-    /// The API server runs on this node.
+    /// Whether the API server runs on this node.
     pub diagonal: bool,
-    /// The fresh dial failed.
+    /// Whether the fresh dial failed.
     pub broken: bool,
 }
 
@@ -42,18 +41,18 @@ pub struct DialResult<'a> {
 pub struct Group<'a> {
     /// Their shape.
     pub pattern: Pattern,
-    /// The API server of a pair or row.
+    /// The API server of a single path or a row.
     pub server: Option<&'a str>,
-    /// The node of a pair or column.
+    /// The node of a single path or a column.
     pub node: Option<&'a str>,
-    /// The diagonal of a column that was judged: the kubelet's own API server reaches it (whole) or not (broken). For
-    /// a pair, `Some` if the pair is itself the diagonal.
+    /// For a column, whether its diagonal cell is broken, if that is known. For a single path, `Some` if the path is
+    /// the diagonal.
     pub diagonal_broken: Option<bool>,
     /// The broken cells: API server, node.
     pub cells: Vec<(&'a str, &'a str)>,
 }
 
-/// Groups the broken cells, largest shape first; every broken cell is in at least one group.
+/// Groups the broken cells, largest shape first. Every broken cell is in at least one group.
 #[must_use]
 pub fn groups<'a>(cells: &[DialResult<'a>]) -> Vec<Group<'a>> {
     let broken: Vec<&DialResult<'a>> = cells.iter().filter(|cell| cell.broken).collect();
@@ -82,7 +81,8 @@ pub fn groups<'a>(cells: &[DialResult<'a>]) -> Vec<Group<'a>> {
     found
 }
 
-/// All off-diagonal cells broken, over at least two API servers and two nodes: with less it is a row, column or pair.
+/// Whether all off-diagonal cells are broken, across at least two API servers and two nodes. Anything smaller is a row,
+/// a column or a single path.
 fn is_everything(cells: &[DialResult<'_>]) -> bool {
     let off_diagonal = || cells.iter().filter(|cell| !cell.diagonal);
     let servers: BTreeSet<&str> = off_diagonal().map(|cell| cell.server).collect();
@@ -90,7 +90,7 @@ fn is_everything(cells: &[DialResult<'_>]) -> bool {
     servers.len() >= 2 && nodes.len() >= 2 && off_diagonal().all(|cell| cell.broken)
 }
 
-/// The rows or columns that are broken as a whole. One cell is no line, unless the diagonal of a column is broken too.
+/// Finds fully broken rows or columns. A line needs at least two cells, and a column's broken diagonal counts as one.
 fn broken_lines<'a>(cells: &[DialResult<'a>], pattern: Pattern, key: fn(&DialResult<'a>) -> &'a str) -> Vec<Group<'a>> {
     let mut by_key: BTreeMap<&'a str, Vec<&DialResult<'a>>> = BTreeMap::new();
     for cell in cells {
@@ -118,8 +118,8 @@ fn broken_lines<'a>(cells: &[DialResult<'a>], pattern: Pattern, key: fn(&DialRes
 mod tests {
     use super::*;
 
-    /// Rows of `.` (whole), `x` (broken) and ` ` (not judged); servers and nodes are numbered, the diagonal is where
-    /// they are equal.
+    /// Each row uses `.` (reachable), `x` (broken) and a space (inconclusive). The diagonal is where the server and
+    /// node names are equal.
     fn groups_of(rows: &[&str]) -> Vec<String> {
         const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
         const NODES: [&str; 5] = ["s1", "s2", "s3", "a4", "a5"];
@@ -141,20 +141,20 @@ mod tests {
     #[test]
     fn groups_by_shape() {
         let rows: [(&str, &[&str], &[&str]); 17] = [
-            ("all whole", &["...", "...", "..."], &[]),
-            ("nothing judged", &["   ", "   ", "   "], &[]),
-            ("B02: one pair", &["..x", "...", "..."], &["pair s1s3 1"]),
-            ("B06: a column partly red", &["...x.", "...x.", "....."], &["pair s1a4 1", "pair s2a4 1"]),
-            ("B01: a late server", &[".xx", "...", "..."], &["row s1 2"]),
+            ("all reachable", &["...", "...", "..."], &[]),
+            ("nothing conclusive", &["   ", "   ", "   "], &[]),
+            ("one path", &["..x", "...", "..."], &["pair s1s3 1"]),
+            ("a partly broken column", &["...x.", "...x.", "....."], &["pair s1a4 1", "pair s2a4 1"]),
+            ("a late server", &[".xx", "...", "..."], &["row s1 2"]),
             ("a dead kubelet on a server: the diagonal too", &["..x", "..x", "..x"], &["column s3 3"]),
-            ("B09: the tunnels of a server, its kubelet is well", &["..x", "..x", "..."], &["column s3 2"]),
+            ("a server with broken tunnels and a healthy kubelet", &["..x", "..x", "..."], &["column s3 2"]),
             ("a dead agent", &["...x", "...x", "...x"], &["column a4 3"]),
             ("two dead agents are two columns", &["...xx", "...xx", "...xx"], &["column a4 3", "column a5 3"]),
             ("everything", &[".xxx", "x.xx", "xx.x"], &["everything 9"]),
             ("everything, the diagonal too", &["xxx", "xxx", "xxx"], &["everything 9"]),
-            ("a row and a pair", &[".xxxx", "...x.", "....."], &["row s1 4", "pair s2a4 1"]),
+            ("a row and a path", &[".xxxx", "...x.", "....."], &["row s1 4", "pair s2a4 1"]),
             ("a row and a column", &[".xxx", "...x", "...x"], &["row s1 3", "column a4 3"]),
-            ("two servers, one pair: no line", &[".x", ".."], &["pair s1s2 1"]),
+            ("two servers, one path: no line", &[".x", ".."], &["pair s1s2 1"]),
             ("two servers, a dead kubelet", &[".x", ".x"], &["column s2 2"]),
             ("only the diagonal", &["x..", "...", "..."], &["pair s1s1 1"]),
             ("one API server that is left", &[".xxx", "    ", "    "], &["row s1 3"]),

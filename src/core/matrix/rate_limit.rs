@@ -1,8 +1,9 @@
-//! When probe `pod-log` may ask, so that its answer comes over a fresh connection.
+//! Rate-limits the `pod-log` probe so that each request uses a fresh connection.
 //!
-//! No request for a log forces a dial. But those with `insecureSkipTLSVerifyBackend` have a pool of their own in the API
-//! server, which hardly anybody uses and which closes what was idle for 90 s. Every request keeps the connection alive, so
-//! a pair is left alone for a period after each, and before the first too: another process may just have asked.
+//! A log request cannot force a new connection. However, requests with `insecureSkipTLSVerifyBackend` use a separate,
+//! rarely used pool in the API server, which closes connections after 90s of idleness. Each path is therefore left idle
+//! for one period after every request. The first request also waits, because another process may have just used the
+//! connection.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,58 +12,59 @@ use jiff::Timestamp;
 
 use super::classify::{ProbeResult, dial_failed};
 
-/// The 90 s of the pool, and a margin.
+/// The pool's idle timeout of 90s, plus a margin.
 pub const MIN_PERIOD_SECONDS: i64 = 95;
 
-/// API server and node.
+/// A path, as API server and node.
 pub type PathKey = (String, String);
 
-/// An answer that stands until its pair may be asked again.
+/// A result that is reused until its path may be probed again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CachedResult {
-    /// The answer.
+    /// The result of the probe.
     pub result: ProbeResult,
-    /// When it was asked for.
+    /// When the probe was sent.
     pub probed_at: Timestamp,
-    /// The node's boot at that time.
+    /// The node's boot ID at that time.
     pub boot_id: String,
 }
 
-/// What to do about a pair.
+/// What to do for a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeDecision {
-    /// No connection is left: ask.
+    /// No idle connection remains, so send a probe.
     Probe,
-    /// The last answer stands.
+    /// Reuse the last result.
     Reuse(CachedResult),
-    /// Nothing is known for so much longer.
+    /// No result is available for this long.
     Wait(Duration),
 }
 
-/// Which pairs are left alone. Times are counted from any fixed instant, on a clock that nobody sets.
+/// Tracks which paths must stay idle. Times are offsets on a monotonic clock.
 #[derive(Debug, Default)]
 pub struct RateLimiter {
     period: Duration,
-    /// When the first probe may go; none until one is wanted.
+    /// The earliest time for the first probe. Set when a probe is first requested.
     first: Option<Duration>,
-    /// Until when, and what stands meanwhile.
+    /// For each idle path, when it may be probed again and its cached result.
     idle: BTreeMap<PathKey, (Duration, Option<CachedResult>)>,
 }
 
 impl RateLimiter {
-    /// A pace that knows nothing yet.
+    /// Creates a limiter with no history.
     #[must_use]
     pub fn new(period: Duration) -> Self {
         Self { period, ..Self::default() }
     }
 
-    /// How long the first probe still waits, if it does.
+    /// The remaining wait before the first probe, if any.
     #[must_use]
     pub fn first_probe_in(&self, now: Duration) -> Option<Duration> {
         self.first?.checked_sub(now)
     }
 
-    /// Says whether to ask. A probe that never reports back is taken to have used its connection up to its `limit`.
+    /// Decides whether to probe a path. A probe that never reports back is assumed to use its connection for the full
+    /// `limit`.
     pub fn decide(&mut self, path: &PathKey, boot_id: &str, now: Duration, limit: Duration) -> ProbeDecision {
         let first = *self.first.get_or_insert(now + self.period);
         let (until, cached) = self.idle.get(path).map_or((first, None), |(until, cached)| (*until, cached.as_ref()));
@@ -74,7 +76,7 @@ impl RateLimiter {
         ProbeDecision::Probe
     }
 
-    /// A probe has ended. A failed dial leaves no connection, so that a heal is seen at once.
+    /// Records the result of a probe. A failed dial leaves no connection, so the path can be probed again immediately.
     pub fn record(&mut self, path: &PathKey, cached: CachedResult, now: Duration) {
         if dial_failed(&cached.result) {
             self.idle.remove(path);
@@ -83,14 +85,14 @@ impl RateLimiter {
         }
     }
 
-    /// An API server was not ready: it may come back without its tunnels, so what it said stands no longer.
+    /// Discards the cached results of an API server that was not ready, because it may restart without its tunnels.
     pub fn invalidate(&mut self, server: &str) {
         for (_, (_, cached)) in self.idle.iter_mut().filter(|(path, _)| path.0 == server) {
             *cached = None;
         }
     }
 
-    /// Forgets the pairs whose rest is over, and with them nodes that are gone.
+    /// Removes paths whose idle period has ended, which also drops deleted nodes.
     pub fn prune(&mut self, now: Duration) {
         self.idle.retain(|_, (until, _)| now < *until);
     }

@@ -1,27 +1,27 @@
-//! Matrices from signs, for tests.
+//! Builds test matrices from a compact notation.
 
 use jiff::Timestamp;
 
 use super::{Cell, CellVerdict, Matrix, Probe};
 
-/// The API servers of test matrices, each on the node of its name.
+/// The API servers of test matrices. Each runs on the node with the same name.
 pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 /// Their nodes: three servers and two agents.
 pub const NODES: [&str; 5] = ["s1", "s2", "s3", "a4", "a5"];
 
-/// Rows of API servers, columns of nodes: `.` green, `x` broken with a tunnel's text, `r` broken with another one, `u`
-/// unhealthy, `d` server down, `?` unknown, a blank for a cell that was not asked.
+/// Rows are API servers and columns are nodes: `.` reachable, `x` broken with a tunnel error, `r` broken with another
+/// error, `u` unhealthy, `d` server down, `?` unknown, and a space for a cell that was not probed.
 pub fn matrix(rows: &[&str]) -> Matrix {
     let mut cells = Vec::new();
     for (server, row) in SERVERS.into_iter().zip(rows) {
         for (node, sign) in NODES.into_iter().zip(row.chars()) {
             let (verdict, detail) = match sign {
-                '.' => (CellVerdict::Green, "fresh dial whole, healthz ok"),
+                '.' => (CellVerdict::Green, "fresh dial ok, healthz ok"),
                 'x' => (CellVerdict::Broken, "no tunnel (HTTP 500: code 502: 502 Bad Gateway)"),
-                'r' => (CellVerdict::Broken, "the kubelet does not listen (HTTP 500: connection refused)"),
+                'r' => (CellVerdict::Broken, "the kubelet is not listening (HTTP 500: connection refused)"),
                 'u' => (CellVerdict::Unhealthy, "the kubelet is not healthy: syncloop failing"),
-                'd' => (CellVerdict::ServerDown, "the API server does not answer: connection refused"),
-                '?' => (CellVerdict::Unknown, "forbidden: the probe needs the right to `get` `nodes/proxy`"),
+                'd' => (CellVerdict::ServerDown, "the API server does not respond: connection refused"),
+                '?' => (CellVerdict::Unknown, "forbidden: the probe needs permission to `get` `nodes/proxy`"),
                 _ => continue,
             };
             let (server, node) = (server.to_owned(), node.to_owned());

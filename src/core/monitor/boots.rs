@@ -1,4 +1,4 @@
-//! Which boots a report is about, and the proofs that follow once it is clear.
+//! Tracks which boots a report covers, and marks them as verified once the report is clear.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use crate::gates::NO_NODE;
 use crate::plan::is_verified;
 use crate::text::hash;
 
-/// Boots of one report, 24 bytes each; the next post-check takes the rest.
+/// Maximum boots in one report, at 24 bytes each. The next post-check covers the rest.
 pub(super) const MAX_BOOTS: usize = 8_000;
-/// Nodes that are marked after one look.
+/// Maximum nodes to annotate per poll.
 const MAX_ANNOTATIONS: usize = 200;
 
-/// Annotation `maint.dev/proven` of one node.
+/// The `maint.dev/proven` annotation to write on one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifiedBoot {
     /// The node.
@@ -25,18 +25,18 @@ pub struct VerifiedBoot {
     pub resource_version: String,
     /// Its boot ID.
     pub boot_id: String,
-    /// When it was found good.
+    /// When the boot was verified.
     pub at: Timestamp,
 }
 
-/// `NODE:BOOT` in 32 and 48 bits. Two nodes with the same first half only make one more be judged.
+/// `NODE:BOOT`, as hashes of 32 and 48 bits. A collision in the node hash only causes one extra node to be checked.
 pub(super) fn digest(node: &Node) -> String {
     let identity = format!("{} {}", node.metadata.name, node.metadata.uid);
     let boot = hash(&format!("{identity} {}", node.boot_id));
     format!("{:08x}:{:012x}", hash(&identity) & 0xffff_ffff, boot & 0xffff_ffff_ffff)
 }
 
-/// Boots that reports name.
+/// The boots that reports cover.
 pub(super) struct Boots<'a> {
     boots: BTreeSet<&'a str>,
     nodes: BTreeSet<&'a str>,
@@ -52,7 +52,7 @@ impl<'a> Boots<'a> {
         self.boots.contains(digest(node).as_str())
     }
 
-    /// With this boot or another.
+    /// Whether any boot of this node is covered.
     pub(super) fn has_node(&self, node: &Node) -> bool {
         self.nodes.contains(node_of(&digest(node)))
     }
@@ -62,7 +62,7 @@ fn node_of(digest: &str) -> &str {
     digest.split_once(':').map_or(digest, |(node, _)| node)
 }
 
-/// The nodes whose present boot is in a clear report and not yet on the node. Under a halt or a hold they wait.
+/// The nodes whose current boot is in a clear report but not yet annotated. A halt or a hold defers the annotation.
 pub(super) fn to_annotate(input: &Input<'_>) -> Vec<VerifiedBoot> {
     let mut verified: BTreeMap<&str, Timestamp> = BTreeMap::new();
     for status in reports::of_kind(input.reports, ReportKind::PostCheck).filter_map(|report| report.status.as_ref()) {

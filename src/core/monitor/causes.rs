@@ -1,4 +1,4 @@
-//! What came back without a run of ours.
+//! Detects nodes and API servers that returned outside a maint run.
 
 use std::collections::BTreeMap;
 
@@ -15,30 +15,31 @@ use crate::matrix::Readiness;
 use crate::plan::is_verified;
 use crate::post_check::some_of;
 
-/// Nodes and records are read side by side: for so many seconds a record may show a success whose proof the node does
-/// not show yet.
+/// Nodes and Maintenances are read concurrently. For this many seconds, a Maintenance may show success before its Node
+/// shows the annotation.
 const SKEW_SECONDS: i64 = 30;
 
-/// What no post-check knows of yet.
+/// Events that no post-check covers yet.
 #[derive(Default)]
 pub(super) struct Causes<'a> {
-    /// Nodes of which an earlier boot is known.
+    /// Nodes that have rebooted since their last known boot.
     pub booted: Vec<&'a Node>,
-    /// Nodes that nobody has looked at: new ones, or all on the first day.
+    /// Nodes that were never checked: new nodes, or all nodes after installation.
     pub new: Vec<&'a Node>,
-    /// API servers that were away and are ready again.
+    /// API servers that were down and are ready again.
     pub servers: Vec<&'a str>,
-    /// Those are all the nodes that count.
+    /// Whether `booted` and `new` include every node that is not ignored.
     every_node: bool,
 }
 
 impl Causes<'_> {
-    /// Something was there, went and came back.
+    /// Whether a node or an API server went down and returned.
     pub(super) fn has_restart(&self) -> bool {
         !self.booted.is_empty() || !self.servers.is_empty()
     }
 
-    /// A worker's boot can break its own paths; an API server's start, those to every node.
+    /// Whether all nodes must be checked. A worker's boot affects only its own paths, but an API server's start affects
+    /// the paths to every node.
     pub(super) fn affects_all_nodes(&self) -> bool {
         self.every_node || !self.servers.is_empty() || self.nodes().any(Node::is_control_plane)
     }
@@ -47,20 +48,20 @@ impl Causes<'_> {
         self.booted.iter().chain(&self.new).copied()
     }
 
-    /// Empty where there is no cause.
+    /// Describes the causes. Empty if there are none.
     pub(super) fn describe(&self) -> String {
         if self.every_node && self.new.is_empty() {
             return "every node booted".to_owned();
         }
         if self.every_node && self.booted.is_empty() {
-            return "no node was proven yet".to_owned();
+            return "no node has been verified yet".to_owned();
         }
         fn names<'a>(nodes: &[&'a Node]) -> Vec<&'a str> {
             nodes.iter().map(|node| node.metadata.name.as_str()).collect()
         }
         let parts = [
-            ("", names(&self.booted), " booted, and no run proved it"),
-            ("first look at ", names(&self.new), ""),
+            ("", names(&self.booted), " booted and no run verified it"),
+            ("first check of ", names(&self.new), ""),
             ("API server ", self.servers.clone(), " came back"),
         ];
         let parts = parts.iter().filter(|(_, names, _)| !names.is_empty());
@@ -68,7 +69,8 @@ impl Causes<'_> {
     }
 }
 
-/// Without the records nobody can tell what a run did; what came back is then found by a later look.
+/// Finds the causes for a post-check. If Maintenances are unreadable, this is deferred to a later poll, because a run
+/// may be responsible.
 pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages) -> Causes<'a> {
     if !input.settings.monitor.post_check {
         return Causes::default();
@@ -93,7 +95,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages) -> Causes<'a> {
     let mut servers = Vec::new();
     for server in input.facts.api_servers.known().into_iter().flatten() {
         let node = server.node.as_deref().unwrap_or_default();
-        // A run that has the node may still prove the return; if it is put back instead, it is ours to prove.
+        // A run in flight may still verify the return. If it rolls back instead, the monitor verifies it.
         if server.readiness == Readiness::Ready
             && !in_flight.contains(node)
             && outages

@@ -1,4 +1,4 @@
-//! Which API servers were seen away. One slow answer is no absence: it takes two looks in a row, a moment apart.
+//! Tracks API server outages. An outage requires two consecutive failed polls, so one slow response does not count.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use crate::facts::Facts;
 use crate::matrix::Readiness;
 use crate::post_check::PostCheck;
 
-/// From the least to the most that is against a server.
+/// The availability of an API server, from best to worst.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Availability {
     #[default]
     Up,
     MissedOnce,
-    /// When it was last missed. It stays so until its return is dealt with.
+    /// The time of the last failed poll. The state persists until the server's return is handled.
     Down(Timestamp),
 }
 
@@ -24,7 +24,7 @@ impl Availability {
     }
 }
 
-/// All API servers that were expected at the last look, by name.
+/// The API servers expected at the last poll, by name.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Outages(BTreeMap<String, Availability>);
 
@@ -47,7 +47,8 @@ impl Outages {
         }
     }
 
-    /// Of several servers another one answers the next request, and tells who is away. The only one cannot.
+    /// Records a poll that no API server responded to. This confirms an outage only for a single server. With several,
+    /// another one serves the next poll and shows which is down.
     pub(super) fn record_no_response(&mut self, now: Timestamp) {
         let is_alone = self.0.len() == 1;
         for state in self.0.values_mut().filter(|state| is_alone || **state == Availability::Up) {
@@ -55,12 +56,12 @@ impl Outages {
         }
     }
 
-    /// Whether the look that made this of `before` missed somebody for the first time.
+    /// Whether a server has missed its first poll since `before`.
     pub(super) fn has_new_miss(&self, before: &Self) -> bool {
         self.0.iter().any(|(name, state)| *state == Availability::MissedOnce && before.0.get(name) != Some(state))
     }
 
-    /// Forgets that a server was away; gives when that was, if it was.
+    /// Clears a server's outage and returns its time, if there was one.
     pub(super) fn take_outage(&mut self, server: &str) -> Option<Timestamp> {
         match std::mem::take(self.0.get_mut(server)?) {
             Availability::Down(at) => Some(at),
@@ -68,7 +69,7 @@ impl Outages {
         }
     }
 
-    /// Remembers again the absences of `before`.
+    /// Restores the outages recorded in `before`.
     pub(super) fn restore(&mut self, before: &Self) {
         for (name, state) in &mut self.0 {
             *state = before.0.get(name).copied().unwrap_or_default().max(*state);

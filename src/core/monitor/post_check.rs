@@ -1,4 +1,5 @@
-//! The service's post-check: running until all is whole and stayed so, red from its deadline until then.
+//! The service's post-check. It runs until all checks pass for the settle period, and is reported as failed from its
+//! deadline until then.
 
 use jiff::Timestamp;
 
@@ -11,13 +12,13 @@ use crate::api::{CheckRecord, GateId, MessageKind, Policy, ReportKind, SelfResol
 use crate::gates::nodes::is_ignored;
 use crate::post_check::{CheckEntry, PostCheck, PostCheckInput, examine};
 
-/// Pieces of evidence that a report keeps of each line.
+/// Maximum evidence entries that a report stores per finding.
 const MAX_EVIDENCE: usize = 5;
 
-/// Since when every look found all whole.
+/// Since when every poll has passed.
 pub(super) type Settling = Option<Timestamp>;
 
-/// The post-check that is open or begins, as it should be now.
+/// The desired state of the open or newly started post-check, if any.
 pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settling) -> Option<Update> {
     let healthy_since = settling.take();
     let is_open = reports::open(input.reports, ReportKind::PostCheck).is_some();
@@ -26,7 +27,8 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
     }
     let mut update = reports::open_or_new(input, ReportKind::PostCheck);
     let check = match update.1.check.take() {
-        // New nodes wait for the next one: where they join all the time this one would never end.
+        // New nodes wait for the next post-check. Otherwise this one would never end in a cluster that keeps adding
+        // nodes.
         Some(mut check) if !causes.has_restart() => {
             *settling = evaluate(input, &mut update, &mut check, healthy_since);
             check
@@ -37,13 +39,14 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
     Some(update)
 }
 
-/// Writes down what is to be proven. Only later looks count, so that all they see is younger than those boots.
+/// Records the boots to verify. Only later polls are evaluated, so that all their observations are newer than those
+/// boots.
 fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckRecord>) -> CheckRecord {
     let (report, status) = update;
     let mut check = before.unwrap_or_default();
     let was_routine = check.routine;
     let cause = Some(causes.describe()).filter(|sentence| !sentence.is_empty());
-    // A report that is there without a cause: a person made it, or a leader died between its two writes.
+    // A report without a cause was created by a user, or by a leader that died between its two writes.
     check.all_nodes |= causes.affects_all_nodes() || (check.round == 0 && report.metadata.uid.is_some());
     check.routine = !check.all_nodes && !causes.has_restart();
     check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
@@ -53,22 +56,22 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     let mut nodes: Vec<_> = causes.booted.iter().copied().chain(retained).chain(causes.new.iter().copied()).collect();
     nodes.truncate(MAX_BOOTS);
     check.boots = nodes.into_iter().map(digest).collect();
-    // A node that boots again and again must not put off the message.
+    // A node that reboots repeatedly must not postpone the notification.
     if is_failed(status) || check.deadline.is_none() {
         check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
     }
-    // People have to learn that it stops runs from now on.
+    // Notify again, because the report now blocks runs.
     if acceptance(report).is_some() || was_routine {
         check.told.clear();
     }
     check.findings.clear();
     status.verdict.clear();
-    status.message = format!("post-check ({}): begun", check.cause);
+    status.message = format!("post-check ({}): started", check.cause);
     check
 }
 
 fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, healthy_since: Settling) -> Settling {
-    // What is no longer judged is not proven either.
+    // Ignored nodes are not checked, so they must not be marked as verified.
     let ignored: Vec<String> =
         input.facts.nodes.good().filter(|node| is_ignored(input.settings, node)).map(digest).collect();
     check.boots.retain(|boot| !ignored.contains(boot));
@@ -84,12 +87,15 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, hea
     let (since, settle) = (healthy_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
     let matrix = input.facts.matrix.known();
     if input.now < after(since, settle) || matrix.is_some_and(|matrix| matrix.reuses_results_from(since)) {
-        update.1.message = format!("post-check ({}): all is whole, and must stay so for {settle} s", check.cause);
+        let period = crate::text::duration(settle);
+        update.1.message =
+            format!("post-check ({}): all checks passed and must keep passing for {period}", check.cause);
         return Some(since);
     }
     let paths = matrix.map_or_else(String::new, |matrix| format!(", matrix {}", matrix.summary()));
     update.1.verdict = Verdict::Clear.to_string();
-    update.1.message = format!("post-check ({}): all is whole and stayed so for {settle} s{paths}", check.cause);
+    let period = crate::text::duration(settle);
+    update.1.message = format!("post-check ({}): all checks passed for {period}{paths}", check.cause);
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.1.outbox.is_empty() {
         reports::notify(update, (MessageKind::PostCheck, "info"), &[], input);
@@ -102,7 +108,7 @@ fn run_checks(input: &Input<'_>, check: &CheckRecord) -> PostCheck {
     let others = input.facts.nodes.good().filter(|node| !check.all_nodes && !boots.has_node(node));
     settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
     if check.routine {
-        // DaemonSets count their pods over all nodes, and where workers join some are always starting.
+        // DaemonSets count pods across all nodes, so some are always starting while workers join.
         settings.gates.insert(GateId::Workloads, Policy::Warn);
     }
     examine(&PostCheckInput { settings: &settings, ..input.post_check_input() })
@@ -120,12 +126,12 @@ fn handle_failure(
     let was_failed = is_failed(&update.1);
     let is_late = check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| input.now >= deadline);
     if !was_failed && (!is_late || input.is_run_active()) {
-        update.1.message = format!("post-check ({}): waits for {worst}", check.cause);
+        update.1.message = format!("post-check ({}): waiting for {worst}", check.cause);
         return;
     }
-    let how = if verdict == Verdict::Blocked { "not whole" } else { "cannot be judged" };
+    let how = if verdict == Verdict::Blocked { "failed" } else { "inconclusive" };
     let blocks_runs = acceptance(&update.0).is_none() && !check.routine && input.settings.monitor.post_check;
-    let meanwhile = if blocks_runs { ", and no run starts" } else { "" };
+    let meanwhile = if blocks_runs { ", and no run will start" } else { "" };
     update.1.verdict = verdict.to_string();
     update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
     if !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason)) {

@@ -1,4 +1,4 @@
-//! The life of the monitor's reports: begun, told, clear, expired.
+//! The lifecycle of the monitor's reports: creation, notification, clearing and expiry.
 
 use super::Input;
 use crate::api::record::{
@@ -7,38 +7,38 @@ use crate::api::record::{
 use crate::api::{Acceptance, MessageKind, ReportKind, Time, Verdict, after};
 use crate::text::sanitize;
 
-/// Clear reports of each kind that are kept. Where workers come and go there is a new one every few minutes.
+/// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
-/// Messages of faults in one report; the message that all is well again always has room.
+/// Maximum failure notifications per report. The recovery notification is always sent.
 const MAX_FAILURE_NOTIFICATIONS: usize = 20;
-/// Faults that one message spells out.
+/// Maximum failures listed in one notification.
 const MAX_LINES: usize = 3;
-/// Characters of each.
+/// Maximum characters per listed failure.
 const MAX_LINE_LENGTH: usize = 600;
 
-/// A report as it was read, and the status that it should have.
+/// A report as read, and its desired status.
 pub(super) type Update = (MaintenanceReport, MaintenanceReportStatus);
 
-/// Whether it is the monitor that writes a report.
+/// Whether the monitor writes this kind of report.
 #[must_use]
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
     matches!(report.spec.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))
 }
 
-/// None while it runs; a word that this version does not know is unknown.
+/// The report's verdict, or `None` while it is running. An unrecognized value counts as unknown.
 #[must_use]
 pub fn verdict_of(report: &MaintenanceReport) -> Option<Verdict> {
     let value = report.status.as_ref().map(|status| &status.verdict).filter(|value| !value.is_empty())?;
     Some(value.parse().unwrap_or(Verdict::Unknown))
 }
 
-/// The report of a kind that is not clear; of several, one after the other.
+/// The first report of this kind that is not clear.
 #[must_use]
 pub fn open(reports: &[MaintenanceReport], kind: ReportKind) -> Option<&MaintenanceReport> {
     of_kind(reports, kind).find(|report| verdict_of(report) != Some(Verdict::Clear))
 }
 
-/// A person's word that still holds.
+/// The user's acceptance, if it applies to the report's current round.
 #[must_use]
 pub fn acceptance(report: &MaintenanceReport) -> Option<&Acceptance> {
     report.spec.accepted.as_ref().filter(|value| value.round == report.round())
@@ -66,7 +66,8 @@ pub(super) fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -
     MaintenanceReportStatus { term: input.term, made_at: Time::from(input.now), ..status }
 }
 
-/// Whether two looks found the same. Sentences have ages in them, and would make a write of every look.
+/// Whether two polls produced the same findings. Messages are ignored, because they contain ages and would cause a
+/// write on every poll.
 pub(super) fn same_findings(old: &[FindingRecord], new: &[FindingRecord]) -> bool {
     fn key(one: &FindingRecord) -> (&str, &str, &str, Vec<(&String, &String)>) {
         (&one.gate, &one.status, &one.reason, one.evidence.iter().map(|entry| (&entry.object, &entry.field)).collect())
@@ -74,7 +75,7 @@ pub(super) fn same_findings(old: &[FindingRecord], new: &[FindingRecord]) -> boo
     old.iter().map(key).eq(new.iter().map(key))
 }
 
-/// Queues the verdict line with the worst faults, in the write that makes it true.
+/// Queues a notification with the verdict and the most severe failures, in the same write as the status change.
 pub(super) fn notify(
     (report, status): &mut Update,
     (kind, severity): (MessageKind, &str),
@@ -103,7 +104,7 @@ pub(super) fn notify(
     });
 }
 
-/// The oldest clear report of a kind that has too many, unless a message of it may still be on its way.
+/// The oldest clear report beyond the retention limit, unless one of its notifications may still be delivered.
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
     let is_expired =
         |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));

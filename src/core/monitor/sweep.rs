@@ -1,7 +1,8 @@
-//! The slow sweep: a pair that breaks outside any run is told once, and once more when all is healed.
+//! The periodic sweep. It notifies once when a path breaks outside any run, and once more when all paths have
+//! recovered.
 //!
-//! It is there for what nothing else shows. A node that is not Ready is every monitoring's news, and one in flight is its
-//! run's: their pairs neither break nor heal here. Nor does a pair that could not be judged.
+//! Paths of a node that is not Ready or has a run in flight count as neither broken nor recovered, because other
+//! monitoring or the run reports them. The same applies to paths whose state is unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,33 +19,33 @@ use crate::matrix::diagnosis::{Context, ObservedCell, Problem, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
 use crate::post_check::{evaluate_at_settle, some_of};
 
-/// Pairs that a report remembers; who was told of so many needs no word of the next.
+/// Maximum number of paths that a report tracks. Further broken paths cause no notification.
 const MAX_PATHS: usize = 100;
-/// Problems that a report lists, and pairs of each.
+/// Maximum number of problems that a report lists, and of paths per problem.
 const MAX_LISTED: usize = 10;
 
-/// Sweeps in a row, by pair.
+/// Number of consecutive sweeps, by path.
 type Streaks = BTreeMap<String, i64>;
 
-/// The last sweeps.
+/// State of the recent sweeps.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sweeps {
-    /// When the last one was, and the seconds from it to the next.
+    /// Time of the last sweep, and the seconds from it to the next one.
     last: Option<(Timestamp, i64)>,
-    /// For how many in a row each pair has been broken.
+    /// For how many consecutive sweeps each path has been broken.
     broken: Streaks,
-    /// For how many in a row each pair that was told has been whole.
+    /// For how many consecutive sweeps each reported path has been reachable.
     recovered: Streaks,
 }
 
 impl Sweeps {
-    /// Seconds until the next one; none where there are none.
+    /// Seconds until the next sweep, or `None` if sweeps are disabled.
     pub(super) fn due_in(&self, settings: &Settings, now: Timestamp) -> Option<i64> {
         if settings.monitor.sweep_seconds == 0 || settings.gates.get(&GateId::KubeletReachability) == Some(&Policy::Off)
         {
             return None;
         }
-        // A clock that was set back must not put it off.
+        // A clock that was set back must not delay the sweep.
         let last = self.last.filter(|(at, _)| *at <= now);
         Some(last.map_or(0, |(at, pause)| after(at, pause).duration_since(now).as_secs().max(0)))
     }
@@ -53,7 +54,7 @@ impl Sweeps {
         self.recovered.clear();
     }
 
-    /// The report as it should be after a sweep, and the gate's finding; nothing where none was due.
+    /// Evaluates a sweep if one is due. Returns the report update and the gate's finding.
     pub(super) fn step(
         &mut self,
         input: &Input<'_>,
@@ -75,7 +76,7 @@ impl Sweeps {
         let soon = self.broken.values().chain(self.recovered.values()).any(in_doubt);
         let pause =
             if soon { input.settings.run.sweep_interval_seconds.max(input.node_count() / 10).min(slow) } else { slow };
-        // Sooner than its period a probe would only repeat itself.
+        // Within its period, a probe only repeats its previous result.
         let period = i64::try_from(input.settings.matrix.period().as_secs()).unwrap_or(i64::MAX);
         self.last = Some((input.now, if pause > period { pause } else { period.saturating_add(1) }));
         (update, evaluate_at_settle(&input.post_check_input(), GateId::KubeletReachability, NO_NODE))
@@ -92,7 +93,7 @@ impl Sweeps {
             extend_streaks(&self.recovered, reported.iter().filter(|path| !unhealthy.contains(*path)).cloned());
         let is_left = |path: &&String| self.recovered.get(*path).is_none_or(|count| *count < needed);
         let left: Vec<String> = reported.iter().filter(is_left).cloned().collect();
-        // A post-check that runs will tell of what stays broken, and one that is red has.
+        // A running post-check will report the paths that stay broken, and a failed one already has.
         let will_report =
             check.is_some_and(|status| status.verdict.is_empty() && status.check.iter().all(|one| !one.routine));
         let is_new = |path: &String| !will_report && !reported.contains(path) && !reported_paths(check).contains(path);
@@ -106,7 +107,7 @@ impl Sweeps {
     }
 }
 
-/// One more for each of these pairs; the others have ended their row.
+/// Increments the streaks of `paths` and drops all others.
 fn extend_streaks(before: &Streaks, paths: impl Iterator<Item = String>) -> Streaks {
     paths
         .map(|path| (before.get(&path).map_or(1, |count| count + 1), path))
@@ -122,13 +123,13 @@ const fn is_failed(cell: &Cell) -> bool {
     !matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unknown)
 }
 
-/// The pairs that sweeps would tell of, if they stay as they are now.
+/// The paths that sweeps would report if their state does not change.
 pub(super) fn broken_paths(input: &Input<'_>) -> Vec<String> {
     let cells = input.facts.matrix.known().into_iter().flat_map(|matrix| evaluated_cells(input, matrix));
     cells.filter(|cell| is_failed(cell)).map(path_name).take(MAX_PATHS).collect()
 }
 
-/// A pair whose node is gone, or ignored, is nobody's worry any more.
+/// The paths that did not pass, except those to deleted or ignored nodes.
 fn unhealthy_paths(input: &Input<'_>, matrix: &Matrix) -> BTreeSet<String> {
     let ignored = input.facts.nodes.good().filter(|node| nodes::is_ignored(input.settings, node));
     let ignored: BTreeSet<&String> = ignored.map(|node| &node.metadata.name).collect();
@@ -148,7 +149,7 @@ fn path_name(cell: &Cell) -> String {
     format!("{} -> {}", cell.server, cell.node)
 }
 
-/// The cells both of whose ends should be well.
+/// The cells whose API server and node are both expected to be healthy.
 fn evaluated_cells<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a Cell> {
     let mut left_out: BTreeSet<&str> = input.in_flight();
     let all = input.facts.nodes.good();
@@ -170,7 +171,7 @@ fn broken_update(input: &Input<'_>, cells: &[&Cell], left: Vec<String>, new_path
     update.1.verdict = Verdict::Blocked.to_string();
     check.told = new_paths.iter().cloned().chain(left).collect();
     update.1.message =
-        format!("API server to kubelet, broke while the nodes were Ready: {}", format_paths(&check.told));
+        format!("paths from API server to kubelet broke while the nodes were Ready: {}", format_paths(&check.told));
     if !new_paths.is_empty() {
         reports::notify(&mut update, (MessageKind::Matrix, "warning"), &findings.iter().collect::<Vec<_>>(), input);
     }
@@ -185,7 +186,7 @@ fn recovered_update(input: &Input<'_>, reported: &[String]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Sweep);
     update.1.verdict = Verdict::Clear.to_string();
     update.1.check.get_or_insert_default().findings.clear();
-    update.1.message = "API server to kubelet, no longer broken".to_owned();
+    update.1.message = "paths from API server to kubelet recovered".to_owned();
     if !reported.is_empty() {
         update.1.message = format!("{}: {}", update.1.message, format_paths(reported));
         reports::notify(&mut update, (MessageKind::Matrix, "info"), &[], input);

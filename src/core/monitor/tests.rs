@@ -1,4 +1,4 @@
-//! One look after the other at a cluster that each test bends. Whole power cycles are played in `maint-sim`.
+//! Tests of the monitor on sequences of cluster observations. `maint-sim` simulates full power cycles.
 
 use jiff::SignedDuration;
 use serde_json::{Value, json};
@@ -10,7 +10,8 @@ use crate::gates::spec_of;
 use crate::gates::testing::{Case, NODES, World, ago, api_servers, good, node, node_lease, now};
 use crate::matrix::{CellVerdict, Readiness};
 
-/// A leader, and an API that takes what it writes. The facts are always those of [`now`]; looks are a second apart.
+/// A leader with a fake API that accepts every write. The facts are always as of [`now`], and polls are one second
+/// apart.
 struct Leader {
     world: World,
     mutate: fn(&mut Case),
@@ -20,7 +21,7 @@ struct Leader {
 }
 
 impl Leader {
-    /// Of a cluster whose boots are proven.
+    /// The leader of a cluster whose boots are all verified.
     fn new() -> Self {
         let mut world = World::healthy();
         for name in NODES {
@@ -69,7 +70,8 @@ impl Leader {
         step
     }
 
-    /// The verdict of the last report after each of so many looks: `-` none, `r` running, else its first letter.
+    /// Polls `count` times and returns the last report's verdict after each poll: `-` for none, `r` for running,
+    /// otherwise its first letter.
     fn poll_times(&mut self, count: usize, mutate: fn(&mut Case)) -> String {
         self.mutate = mutate;
         let after_poll = |_| {
@@ -129,16 +131,16 @@ fn post_check_triggers() {
         ("power-on", |l| for name in NODES { l.boots(name) }, "every node booted"),
         ("the first day", |l| for name in NODES { l.node(name)["metadata"]["annotations"] = json!({}) }, "no node was proven yet"),
         ("a new worker", |l| l.joins("w4"), "first look at w4"),
-        ("one that is ignored", |l| { l.joins("w4"); l.mutate = |c| c.settings.limits.ignore_nodes = vec!["w4".into()] }, ""),
+        ("an ignored node", |l| { l.joins("w4"); l.mutate = |c| c.settings.limits.ignore_nodes = vec!["w4".into()] }, ""),
         ("switched off", |l| { l.boots("worker2"); l.mutate = |c| c.settings.monitor.post_check = false }, ""),
         ("a run has the node", |l| { l.boots("worker2"); l.run("Held", 900) }, ""),
-        ("its proof is on the way", |l| { l.boots("worker2"); l.run("Succeeded", 1) }, ""),
+        ("the run is about to mark it verified", |l| { l.boots("worker2"); l.run("Succeeded", 1) }, ""),
         ("a boot long after a run", |l| { l.boots("worker2"); l.run("Succeeded", 900) }, "worker2 booted, and no run proved it"),
-        ("records cannot be read", |l| { l.boots("worker2"); l.mutate = |c| {
+        ("Maintenances cannot be read", |l| { l.boots("worker2"); l.mutate = |c| {
             c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
         } }, ""),
-        ("a server is away", |l| drop(l.poll_times(2, SERVER_DOWN)), ""),
-        ("one slow answer", |l| { l.poll_times(1, SERVER_DOWN); l.mutate = HEALTHY }, ""),
+        ("an API server is down", |l| drop(l.poll_times(2, SERVER_DOWN)), ""),
+        ("one slow response", |l| { l.poll_times(1, SERVER_DOWN); l.mutate = HEALTHY }, ""),
         ("two requests are lost", |l| { l.poll(); for _ in 0..2 { l.memory.record_failed_poll(Some(now())); } }, ""),
         ("the only server restarts", |l| {
             l.poll_times(1, |c| c.facts.api_servers = api_servers(&[Readiness::Ready]));
@@ -165,14 +167,14 @@ fn passes_and_verifies_only_after_a_continuous_healthy_period() {
         leader.poll_times(3, HEALTHY) + &leader.poll_times(1, UNKNOWN_PATH) + &leader.poll_times(2, BROKEN_PATH),
         "rrrubb"
     );
-    assert_eq!(leader.poll().reports, [], "the same again is no write");
+    assert_eq!(leader.poll().reports, [], "an unchanged report is not written");
     assert_eq!(leader.poll_times(2, HEALTHY), "bb");
     leader.memory.record_failed_poll(None);
     assert_eq!(leader.poll_times(2, HEALTHY), "bb");
     assert!(leader.verified_nodes().is_empty(), "the verdict is written first");
     assert_eq!(leader.verified_nodes(), ["worker2"]);
     leader.boots("worker2");
-    assert!(leader.verified_nodes().is_empty(), "another boot is not what was proven");
+    assert!(leader.verified_nodes().is_empty(), "a later boot is not verified");
 }
 
 #[test]
@@ -202,7 +204,7 @@ fn post_check_does_not_fail_while_a_run_is_in_flight() {
 fn joining_worker_is_verified_silently_and_regardless_of_max_unavailable() {
     let mut leader = Leader::new();
     leader.joins("w4");
-    // The matrix has no column of it.
+    // The matrix has no column for the new node.
     assert_eq!(leader.poll_times(2, |case| case.settings.limits.max_unavailable = 5), "rr");
     assert_eq!(leader.control(), Status::Warn);
     leader.joins("w5");
@@ -236,18 +238,18 @@ fn acceptance_covers_only_the_current_round() {
 #[test]
 fn path_is_reported_once_when_broken_and_once_when_recovered() {
     let mut leader = Leader::new();
-    assert_eq!(leader.poll_times(1, BROKEN_PATH) + &leader.poll_times(3, HEALTHY), "----", "one sweep is no news");
+    assert_eq!(leader.poll_times(1, BROKEN_PATH) + &leader.poll_times(3, HEALTHY), "----", "one sweep is not reported");
     assert_eq!(leader.poll_times(5, BROKEN_PATH), "-bbbb");
     leader.memory = MonitorState::default();
     assert_eq!(
         leader.poll_times(2, BROKEN_PATH) + &leader.poll_times(5, UNKNOWN_PATH),
         "bbbbbbb",
-        "unknown heals nothing"
+        "unknown does not count as recovered"
     );
     assert_eq!(leader.poll_times(3, HEALTHY), "bcc");
     let [broke, healed] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
     assert!(broke.contains("worker1 does not reach the kubelet of node worker2"), "{broke}");
-    assert!(healed.contains("no longer broken: worker1 -> worker2"), "{healed}");
+    assert!(healed.contains("recovered: worker1 -> worker2"), "{healed}");
 }
 
 #[test]
@@ -260,7 +262,7 @@ fn second_path_is_reported_and_a_down_node_recovers_none() {
     leader.node("worker2")["status"]["conditions"] = json!([{"type": "Ready", "status": "Unknown"}]);
     assert_eq!(leader.poll_times(6, BROKEN_PATH), "bbbbbb");
     leader.poll_times(4, both);
-    assert_eq!(leader.notifications().len(), 3, "the second one had healed, and is news again");
+    assert_eq!(leader.notifications().len(), 3, "the second path had recovered and is reported again");
 }
 
 #[test]

@@ -1,6 +1,6 @@
-//! Wishes by the node annotation `maint.dev/reboot-requested`.
+//! Reboot requests from the node annotation `maint.dev/reboot-requested`.
 //!
-//! The annotation stays until the cordon of a run is taken off, in that same write.
+//! The write that uncordons the node also removes the annotation.
 
 use std::collections::BTreeSet;
 
@@ -12,35 +12,35 @@ use crate::config::Settings;
 use crate::facts::{Facts, Node};
 use crate::kured::{LockLocations, find_locks, is_gated, request};
 
-/// Who asks, in records.
+/// The `spec.requestedBy` of these requests.
 pub const REQUESTED_BY: &str = "annotation";
 
-/// What [`annotated`] needs to know beside the records.
+/// The sources that [`annotation_requests`] needs in addition to the Maintenances.
 pub const ANNOTATED_SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::DaemonSets];
 
-/// What comes of an annotated node.
+/// The result for an annotated node.
 #[derive(Debug, Clone, PartialEq)]
 pub enum AnnotationRequest {
-    /// A record to be created; it may exist already.
+    /// A Maintenance to create. It may already exist.
     Create(Box<Maintenance>),
-    /// Nobody could make the node go down.
+    /// No action is available to reboot the node.
     NoAction {
         /// The node.
         node: String,
-        /// Why, and what helps.
+        /// The cause and the remedy.
         why: String,
     },
 }
 
-/// The nodes that somebody wants rebooted, by name.
+/// The names of the nodes that have the annotation.
 #[must_use]
 pub fn annotated_nodes(facts: &Facts) -> BTreeSet<&str> {
     let wanted = facts.nodes.good().filter(|node| reason_of(node).is_some());
     wanted.map(|node| node.metadata.name.as_str()).collect()
 }
 
-/// What is to be done for each annotated node; `records` are all that there are, ended ones too. A node with an active
-/// record, or with a try of its present boot that ended a moment ago, is left out.
+/// The request for each annotated node. `records` are all Maintenances, including finished ones. Skips a node that has
+/// an active Maintenance, or a recently finished one for its current boot.
 #[must_use]
 pub fn annotation_requests(
     facts: &Facts,
@@ -70,25 +70,25 @@ fn reason_of(node: &Node) -> Option<&str> {
     node.metadata.annotations.get(names::ANNOTATION_REBOOT_REQUESTED).map(String::as_str)
 }
 
-/// Who makes a node go down that somebody wants rebooted: kured where it asks us, else the pod where that is enabled.
+/// The action for an unattended reboot: `kured` if kured queries maint, otherwise `pod` if it is enabled.
 ///
 /// # Errors
-/// In words, where nobody could, or whether kured is there is not known.
+/// If no action is available, or if it is unknown whether kured is installed.
 pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
     if is_gated(facts, settings) {
         return Ok(Action::Kured);
     }
-    // Where nobody knows whether kured is there, a pod would go past its lock.
+    // If kured might be installed, a pod could bypass its lock.
     match find_locks(facts) {
         LockLocations::Unreadable(why) => Err(why),
         _ if settings.action.pod.enabled => Ok(Action::Pod),
         LockLocations::NotInstalled => {
-            Err("there is no kured, and action `pod` is not enabled: set [action.pod] enabled = true \
-                                     and an image, or use maint run"
+            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true and an \
+                 image, or use maint run"
                 .to_owned())
         }
         LockLocations::Found(_) => {
-            Err("kured does not ask maint (its --prometheus-url), and action `pod` is not enabled".to_owned())
+            Err("kured does not query maint (check its --prometheus-url) and action `pod` is not enabled".to_owned())
         }
     }
 }
@@ -129,8 +129,8 @@ mod tests {
             ("gated, pod too", good(&[daemon_set(ours)]), true, Ok("kured")),
             ("not gated", good(&[daemon_set(other)]), true, Ok("pod")),
             ("no kured", good(&[]), true, Ok("pod")),
-            ("nobody", good(&[]), false, Err("there is no kured")),
-            ("asks somebody else", good(&[daemon_set(other)]), false, Err("kured does not ask maint")),
+            ("no action", good(&[]), false, Err("kured is not installed")),
+            ("kured queries another server", good(&[daemon_set(other)]), false, Err("kured does not query maint")),
             ("unreadable", unreadable, true, Err("the DaemonSets could not be read")),
         ];
         for (row, daemon_sets, pod, wanted) in rows {

@@ -1,9 +1,8 @@
-//! BackingOut: puts back what is ours. Nothing is left of the run when it ends.
+//! The BackingOut phase, which rolls back the changes of the run.
 //!
-//! A halt keeps it waiting, unless somebody cancelled this run: then his word is the later one to be obeyed. A hold,
-//! also one that cannot be read, keeps the cordon. A request to create the action pod may still be on its way when it
-//! is called off: an API server works on a request for up to 60 s, so the node stays cordoned that long, in case the
-//! pod appears.
+//! A halt pauses the rollback unless the operator cancelled the run. A hold, even an unreadable one, keeps the cordon.
+//! An API server can take up to 60s to process a request to create the action pod, so the node stays cordoned that long
+//! in case the pod still appears.
 
 use super::before_commit::commit;
 use super::commands::Restriction;
@@ -13,10 +12,10 @@ use super::{Effect, closing, kured_commit};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::Node;
 
-/// `--request-timeout` of kube-apiserver: a create that was sent is done or refused by then. In seconds.
+/// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 pub(super) const LATE_CREATE_SECONDS: i64 = 60;
-/// Stands before the message while it waits for unhalt.
-const HALTED: &str = "waits for unhalt or cancel: ";
+/// Prefix of the status message while a halt pauses the rollback.
+const HALTED: &str = "waiting for unhalt or cancel: ";
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -31,7 +30,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     {
         return;
     }
-    // Before anything else is put back, and under a halt too: it is no new act on the node.
+    // Close the grant before the rollback. This also runs under a halt, because it does not change the node.
     if !closing::is_closed(run, node) {
         let what = run.status.message.clone();
         run.notify_if_closing_is_slow(MessageKind::Held, "critical", &what);
@@ -49,7 +48,7 @@ pub(super) fn step(run: &mut Run<'_>) {
                 return;
             }
         }
-        // What is left of a node that is gone: the pod that was to act on it.
+        // If the node is gone, only the action pod needs cleanup.
         None => match run.action_pod() {
             ActionPod::Unreadable => return run.requeue_in(FAST_POLL_SECONDS),
             ActionPod::Found(pod) => {
@@ -59,23 +58,23 @@ pub(super) fn step(run: &mut Run<'_>) {
             ActionPod::Missing => {}
         },
     }
-    // Whatever the record says, backing out is never a success.
+    // A rollback never ends as Succeeded, whatever the status contains.
     let ends_as = if run.status.ends_as == Phase::Cancelled { Phase::Cancelled } else { Phase::Failed };
     let (outcome, why) = (run.status.outcome.clone(), rollback_cause(run));
     if run.closing().is_some() {
         let until = run.until_spent();
-        run.warn(format!("kured's lock stays ours {until}"));
+        run.warn(format!("maint holds kured's lock {until}"));
     }
     run.end(ends_as, &outcome, why);
 }
 
-/// Why it is put back; the message may say what it waits for.
+/// The cause of the rollback. The status message may describe a wait instead.
 fn rollback_cause(run: &Run<'_>) -> String {
     let status = &run.status;
     if status.ends_because.is_empty() { status.message.clone() } else { status.ends_because.clone() }
 }
 
-/// Whether a halt keeps it still.
+/// Whether a halt pauses the rollback. Updates the status message.
 fn is_paused_by_halt(run: &mut Run<'_>) -> bool {
     let why = rollback_cause(run);
     let paused = !run.halt().is_free() && run.input.record.spec.cancel.is_none();
@@ -85,11 +84,11 @@ fn is_paused_by_halt(run: &mut Run<'_>) -> bool {
 
 fn roll_back(run: &mut Run<'_>, node: &Node) -> bool {
     if node.boot_id != run.boot_id_before() && !node.boot_id.is_empty() {
-        run.warn("the node booted anew while it was put back: run `maint post-check`");
+        run.warn("the node rebooted during the rollback: run `maint post-check`");
     }
     let on_hold = run.hold_on(node);
     if let Restriction::Unreadable(why) = &on_hold {
-        run.warn(format!("the cordon stays: {why}"));
+        run.warn(format!("the node stays cordoned: {why}"));
     }
     let keep = !on_hold.is_free() || run.status.outcome == Outcome::NodeOnHold.as_str();
     if release_node(run, node, keep) {
@@ -98,17 +97,17 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> bool {
     let should_stay = keep || run.was_unschedulable();
     if node.unschedulable && !on_hold.is_free() && !run.was_unschedulable() {
         run.warn(format!(
-            "the node stays cordoned, since it is on hold; once it is free: kubectl uncordon {}",
+            "the node stays cordoned because it is on hold; after releasing the hold, run: kubectl uncordon {}",
             run.node_name()
         ));
     }
     if node.unschedulable && !should_stay {
-        run.warn("the node stays cordoned: that cordon is not ours");
+        run.warn("the node stays cordoned: maint does not own the cordon");
     }
     false
 }
 
-/// Closing the grant lost the race: the act was on its way before we took it back. Then nothing is undone.
+/// Commits the run if the action started before the intent was withdrawn.
 fn commit_if_action_started(run: &mut Run<'_>) -> bool {
     if run.status.offered_at.is_none() {
         return false;
@@ -120,13 +119,13 @@ fn commit_if_action_started(run: &mut Run<'_>) -> bool {
                 true
             }
             ActionPod::Found(_) => {
-                commit(run, "the action pod was there before it could be called off");
+                commit(run, "the action pod was created before the rollback took effect");
                 true
             }
             ActionPod::Missing => false,
         },
         Ok(Action::External) if run.was_claimed() => {
-            commit(run, "the command was taken before it could be called off");
+            commit(run, "the command was claimed before the rollback took effect");
             true
         }
         _ => false,

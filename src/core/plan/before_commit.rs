@@ -1,4 +1,4 @@
-//! Cordoning, Draining, Acting: whatever goes wrong here ends in BackingOut.
+//! The phases before commit: Cordoning, Draining and Acting. Any failure in them leads to BackingOut.
 
 use super::commands::Restriction;
 use super::drain::{self, DrainState};
@@ -12,7 +12,7 @@ use crate::facts::Node;
 use crate::gates::recovery;
 use crate::mutant;
 
-/// Pods that are named of those that came back.
+/// Maximum number of pods that a message names.
 const MAX_NAMED_PODS: usize = 20;
 
 pub(super) fn cordoning(run: &mut Run<'_>) {
@@ -25,15 +25,15 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
         return cordon_lost(run, node);
     }
     if !marked && node.unschedulable != was {
-        // Since the gates agreed somebody else cordoned it, or lifted the cordon that a person had let stay.
+        // After the gates passed, another client cordoned the node or removed a cordon that the operator had allowed.
         let (outcome, why) = if was {
-            (Outcome::CordonRemoved.as_str(), "somebody took off the cordon that was there")
+            (Outcome::CordonRemoved.as_str(), "the node's existing cordon was removed")
         } else {
-            (Reason::TargetCordonedByOther.as_str(), "somebody else cordoned the node first")
+            (Reason::TargetCordonedByOther.as_str(), "another client cordoned the node first")
         };
         return run.back_out_for(outcome, Phase::Failed, why);
     }
-    // Gate `target` asks for the cordon that this phase is about to write; it is judged above.
+    // Gate `target` requires the cordon that this phase is about to write. The checks above replace it.
     findings.retain(|finding| finding.gate != GateId::Target);
     if !gates_pass(run, &findings) {
         return;
@@ -43,19 +43,19 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
             Ok(workloads) => run.status.workloads = workloads,
             Err(why) => return wait_while_blocked(run, &why),
         }
-        // What kured asks from now on, it asks with the cordon seen.
+        // From here on, kured has observed the cordon when it queries.
         run.raise_epoch();
         mutant!(CordonOnlyEvicts => return run.enter(Phase::Draining, "cordoned"));
         return match run.strategy() {
-            Strategy::Drain => run.enter(Phase::Draining, "cordoned; pods are evicted"),
-            Strategy::CordonOnly => run.enter(Phase::Acting, "cordoned; no pod is evicted"),
+            Strategy::Drain => run.enter(Phase::Draining, "cordoned; evicting pods"),
+            Strategy::CordonOnly => run.enter(Phase::Acting, "cordoned; no pods will be evicted"),
         };
     }
     if !marked && !preflight::has_passed(run, node) {
         return;
     }
     if run.is_past_deadline() {
-        return run.back_out(Outcome::HandoverTimeout, Phase::Failed, "the cordon could not be written in time");
+        return run.back_out(Outcome::HandoverTimeout, Phase::Failed, "timed out cordoning the node");
     }
     run.emit(cordon(run, node));
     run.requeue_in(FAST_POLL_SECONDS);
@@ -76,7 +76,7 @@ pub(super) fn draining(run: &mut Run<'_>) {
     }
     let drained = drain::evaluate(run);
     if run.is_past_deadline() {
-        let why = format!("pods did not go in time: {}", drain::waiting_line(run));
+        let why = format!("timed out evicting pods: {}", drain::waiting_line(run));
         return run.back_out(Outcome::DrainDeadline, Phase::Failed, why);
     }
     if !gates_pass(run, &findings) {
@@ -85,14 +85,14 @@ pub(super) fn draining(run: &mut Run<'_>) {
     match drained {
         DrainState::Empty => run.enter(Phase::Acting, "drained"),
         DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
-        // When to look again is said already.
+        // The next poll is already scheduled.
         DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
         DrainState::Impossible(why) => run.back_out(Outcome::EvictionsRefused, Phase::Failed, why),
     }
 }
 
 pub(super) fn acting(run: &mut Run<'_>) {
-    // Whether it is committed comes first: after commit nothing is put back.
+    // Check for a commit first, because nothing is rolled back after it.
     if kured_commit::commit_if_locked(run) {
         return;
     }
@@ -101,7 +101,7 @@ pub(super) fn acting(run: &mut Run<'_>) {
             ActionPod::Unreadable => return run.requeue_in(FAST_POLL_SECONDS),
             ActionPod::Found(_) if run.status.offered_at.is_some() => return commit(run, "the action pod was created"),
             ActionPod::Found(pod) => {
-                let why = format!("there is a pod {} that this run did not create", pod.metadata.full_name());
+                let why = format!("pod {} already exists and was not created by this run", pod.metadata.full_name());
                 return run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
             }
             ActionPod::Missing => {}
@@ -112,7 +112,7 @@ pub(super) fn acting(run: &mut Run<'_>) {
     }
     let Some((node, findings)) = check_preconditions(run, Moment::Handover, true) else {
         if run.status.halted_since.is_some() && run.status.phase == Phase::Acting {
-            // Closing is no new act on the node: under a halt too nobody may act on what was granted.
+            // Close the grant even under a halt: kured must not act on it, and closing does not change the node.
             if let Target::Found(node) = run.target() {
                 let why = run.status.message.clone();
                 closing::is_closed(run, Some(node));
@@ -127,7 +127,7 @@ pub(super) fn acting(run: &mut Run<'_>) {
     let gates_pass = gates_pass(run, &findings);
     mutant!(SkipsGatesAtHandover => let gates_pass = true);
     if !gates_pass || !stays_drained(run) {
-        // A go that was given and not taken is withdrawn: the same write makes the claim fail.
+        // Withdraw an unclaimed intent. The same write makes a concurrent claim fail.
         run.withdraw();
         if run.status.phase == Phase::Acting {
             closing::is_closed(run, Some(node));
@@ -138,8 +138,8 @@ pub(super) fn acting(run: &mut Run<'_>) {
         let limit = run.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
         let why = match run.action() {
             Ok(Action::Kured) => grant::timeout_message(run, limit),
-            Ok(Action::External) => format!("nobody claimed the command within {limit} s"),
-            _ => format!("the action pod could not be created within {limit} s"),
+            Ok(Action::External) => format!("the command was not claimed within {}", crate::text::duration(limit)),
+            _ => format!("the action pod could not be created within {}", crate::text::duration(limit)),
         };
         return run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
     }
@@ -149,28 +149,28 @@ pub(super) fn acting(run: &mut Run<'_>) {
     hand_over(run, node);
 }
 
-/// Pods that came back after the drain are as good as a gate that blocks.
+/// Pods that return to the node after the drain block the run like a gate.
 fn stays_drained(run: &mut Run<'_>) -> bool {
     if run.strategy() != Strategy::Drain {
         return true;
     }
     let why = match drain::returned_pods(run) {
-        None => "whether the node is still drained could not be read".to_owned(),
+        None => "cannot confirm that the node is still drained".to_owned(),
         Some(names) if names.is_empty() => return true,
-        Some(names) => format!("pods are on the node again: {}", format_names(&names)),
+        Some(names) => format!("pods returned to the node: {}", format_names(&names)),
     };
     wait_while_blocked(run, &why);
     false
 }
 
-/// The first of them, and how many more.
+/// Lists the first names and counts the rest.
 fn format_names(names: &[String]) -> String {
     let more = names.len().saturating_sub(MAX_NAMED_PODS);
     let more = if more > 0 { format!(", and {more} more") } else { String::new() };
     format!("{}{more}", names[..names.len().min(MAX_NAMED_PODS)].join(", "))
 }
 
-/// The intent is written first; with it in the record, the act follows in the next step.
+/// Writes the intent. The action starts in the next step, once the intent is persisted.
 fn hand_over(run: &mut Run<'_>, node: &Node) {
     let now = run.input.now;
     let intended = run.status.intent.as_ref().is_some_and(|intent| intent.boot_id == node.boot_id);
@@ -187,12 +187,16 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
         });
         if first {
             run.status.offered_at = Some(Time::from(now));
-            run.note(format!("gates agree: boot {} may be replaced", node.boot_id));
+            run.note(format!("gates passed: the action may start on boot {}", node.boot_id));
             if external && !run.input.record.spec.command_waits {
-                // It is told to a person, and from then on he may have acted.
-                let text = format!("GO: act on {} now, then: maint done {}", run.node_name(), run.name());
+                // The operator may act at any time after this notification.
+                let text = format!(
+                    "GO: perform the maintenance on {} now, then run: maint done {}",
+                    run.node_name(),
+                    run.name()
+                );
                 run.notify(MessageKind::Go, "info", text);
-                return commit(run, "a person was told to act");
+                return commit(run, "the operator was notified to proceed");
             }
         }
         run.requeue_in(if external { POLL_SECONDS.min(run.settings().go_seconds / 3) } else { 0 });
@@ -208,7 +212,7 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
 }
 
 pub(super) fn commit(run: &mut Run<'_>, why: &str) {
-    // It may have been about to end otherwise.
+    // Clear the result of a rollback that the commit interrupts.
     run.status.outcome.clear();
     run.status.ends_as = Lenient::default();
     run.status.ends_because.clear();
@@ -230,8 +234,8 @@ fn cordon(run: &Run<'_>, node: &Node) -> Effect {
     }
 }
 
-/// A new leader writes its term into the owner annotation before it goes on. Under a halt that waits, and under one that
-/// cannot be read too: then nothing else is done either, and deadlines run on.
+/// Writes a new leader's term into the owner annotation before the run continues. Skips the write under a halt. An
+/// unreadable halt also blocks all other effects, but does not pause deadlines.
 fn update_owner_term(run: &mut Run<'_>, node: &Node) -> bool {
     if node.owner().is_some_and(|owner| owner.term != run.input.term) && run.halt().is_free() {
         run.emit(cordon(run, node));
@@ -241,10 +245,10 @@ fn update_owner_term(run: &mut Run<'_>, node: &Node) -> bool {
     false
 }
 
-/// What ends a run before commit, in order of precedence. `None`: it was decided here.
+/// Checks what ends or pauses a run before commit, in order of precedence. Returns `None` if that decided the step.
 fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Option<(&'a Node, Vec<Finding>)> {
     if run.is_deleted() {
-        run.back_out(Outcome::RecordDeleted, Phase::Cancelled, "the record was deleted");
+        run.back_out(Outcome::RecordDeleted, Phase::Cancelled, "the Maintenance was deleted");
         return None;
     }
     if let Some(command) = &run.input.record.spec.cancel {
@@ -253,7 +257,11 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         return None;
     }
     if run.boot_id_before().is_empty() {
-        run.back_out(Outcome::ActionNotStarted, Phase::Failed, "the record has lost what it knew of the node");
+        run.back_out(
+            Outcome::ActionNotStarted,
+            Phase::Failed,
+            "the node's boot ID is missing from the Maintenance status",
+        );
         return None;
     }
     if let Some(why) = run.early_command_error() {
@@ -263,11 +271,11 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
     let node = match run.target() {
         Target::Found(node) => node,
         Target::Gone => {
-            run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object is gone or another one");
+            run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object was deleted or replaced");
             return None;
         }
         Target::Unknown => {
-            // Nothing is written on what is not known; deadlines run on.
+            // Write nothing while the node's state is unknown. Deadlines are not paused.
             run.requeue_in(FAST_POLL_SECONDS);
             return None;
         }
@@ -286,13 +294,13 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         return None;
     }
     if run.must_back_out_of_own_node() {
-        let why = "the pod of the leader that took over runs on the node: it only puts back";
+        let why = "the new leader's pod runs on the node, so it can only roll back";
         run.back_out_for(Reason::LeaderOnTarget.as_str(), Phase::Failed, why);
         return None;
     }
     if let Restriction::SetBy(by) = run.hold_on(node) {
-        let cordon = if node.unschedulable { "its cordon stays" } else { "it is not cordoned" };
-        let why = format!("{by} holds the node; {cordon}");
+        let cordon = if node.unschedulable { "it stays cordoned" } else { "it is not cordoned" };
+        let why = format!("{by} put the node on hold; {cordon}");
         run.back_out(Outcome::NodeOnHold, Phase::Cancelled, why);
         return None;
     }
@@ -306,7 +314,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         return None;
     }
     if let Some(finding) = findings.iter().find(|finding| is_window_closed(finding)) {
-        let why = format!("{}; the next try is the next window", finding.message);
+        let why = format!("{}; maint retries in the next window", finding.message);
         run.back_out(Outcome::WindowClosed, Phase::Failed, why);
         return None;
     }
@@ -315,28 +323,29 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
 
 fn rebooted_elsewhere(run: &mut Run<'_>, node: &Node) {
     run.status.intent = None;
-    run.warn("the node booted anew before we acted (power loss, or a person)");
+    run.warn("the node rebooted before the action started (power loss or manual reboot)");
     record_return(run, node);
-    // In Cordoning there may be no cordon of ours yet: nobody took it off.
+    // In Cordoning the cordon may not exist yet. Avoid a warning that it was removed.
     if !run.owns_node(node) {
         run.status.cordon_off_at = Some(Time::from(run.input.now));
     }
-    run.enter(Phase::Verifying, "rebooted elsewhere; it is proven all the same");
+    run.enter(Phase::Verifying, "rebooted outside maint; verifying the node");
     Outcome::RebootedElsewhere.as_str().clone_into(&mut run.status.outcome);
 }
 
-/// Our cordon, or the one that was there before and that a person had let stay.
+/// Whether the node has this run's cordon, or an earlier cordon that the operator allowed.
 fn still_cordoned(run: &Run<'_>, node: &Node) -> bool {
     run.owns_cordon(node) || (run.was_unschedulable() && node.unschedulable && run.owns_node(node))
 }
 
 fn cordon_lost(run: &mut Run<'_>, node: &Node) {
-    let why = if node.unschedulable { "somebody took the cordon over" } else { "somebody took our cordon off" };
+    let why =
+        if node.unschedulable { "another client took over the cordon" } else { "another client uncordoned the node" };
     run.back_out(Outcome::CordonRemoved, Phase::Failed, why);
 }
 
-/// Another node is away or going: only this puts everything back at once. A foreign or unreadable lock, pressure, and
-/// whatever is unknown wait until the handover timeout like any other block.
+/// Whether another node is unavailable or failing, which causes an immediate rollback. A foreign or unreadable lock,
+/// node pressure and unknown results wait until the hand-over timeout like any other block.
 fn is_other_node_failure(finding: &Finding) -> bool {
     finding.status == Status::Block
         && matches!(
@@ -346,19 +355,19 @@ fn is_other_node_failure(finding: &Finding) -> bool {
         && matches!(finding.gate, GateId::Exclusive | GateId::NodesReady)
 }
 
-/// The window's hard stop has passed. Whether it has while clocks differ is not known, and waits like any unknown.
+/// Whether the window's hard stop has passed. With clock skew the result is unknown, and the run waits.
 fn is_window_closed(finding: &Finding) -> bool {
     finding.status == Status::Block && finding.gate == GateId::Window
 }
 
-/// Under a halt nothing of ours happens, and no deadline passes: they are moved by the length of the halt.
+/// Pauses the run under a halt. Afterwards, extends the deadlines by the duration of the halt.
 fn pause_if_halted(run: &mut Run<'_>) -> bool {
     let now = run.input.now;
     if let Restriction::SetBy(by) = run.halt() {
         run.withdraw();
         if run.status.halted_since.is_none() {
             run.status.halted_since = Some(Time::from(now));
-            run.status.message = format!("halted by {by}: the node is left as it is until unhalt or cancel");
+            run.status.message = format!("halted by {by}: the node is left unchanged until unhalt or cancel");
             run.note(run.status.message.clone());
         }
         run.requeue_in(POLL_SECONDS);
@@ -371,19 +380,19 @@ fn pause_if_halted(run: &mut Run<'_>) -> bool {
                 *text = Some(Time::from(after(at, pause)));
             }
         }
-        run.note(format!("goes on after a halt of {pause} s"));
+        run.note(format!("resumed after a halt of {}", crate::text::duration(pause)));
     }
     false
 }
 
-/// Whether the gates agree. While they do not: no eviction, no act; after the limit everything is put back.
+/// Whether the gates pass. While they do not, no eviction or action starts. After the timeout the run backs out.
 fn gates_pass(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     if let Some(worst) = Run::worst(findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
         wait_while_blocked(run, &why);
         return false;
     }
-    // The gate reads the same documents; should the two ever differ, the careful one counts.
+    // Gate `control` reads the same documents. If the two results ever differ, the safer one applies.
     if let Restriction::Unreadable(why) = run.halt() {
         wait_while_blocked(run, &why);
         return false;
@@ -403,7 +412,7 @@ fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
     let since = run.status.blocked_since.as_ref().and_then(Time::instant).unwrap_or(now);
     run.status.blocked_since = Some(Time::from(since));
     if now >= after(since, limit) || run.is_past_deadline() {
-        let text = format!("gates did not agree within {limit} s: {why}");
+        let text = format!("gates did not pass within {}: {why}", crate::text::duration(limit));
         run.back_out(Outcome::HandoverTimeout, Phase::Failed, text);
     } else {
         run.requeue_in(POLL_SECONDS);

@@ -1,7 +1,9 @@
-//! The canary: the last proof of Verifying, by a short pod on the node (`runbooks/decisions/0023-dns-figures-and-canary.md`).
+//! The canary: a short-lived pod on the node, and the last check of Verifying
+//! (`runbooks/decisions/0023-dns-figures-and-canary.md`).
 //!
-//! An attempt is written before its pod is created, and its end before its pod is deleted. The pod has one name for the
-//! whole run and says which attempt it is; whatever has that name and is not the attempt at work is deleted.
+//! An attempt is persisted before its pod is created, and its result before its pod is deleted. All attempts of a run
+//! use the same pod name, and an annotation identifies the attempt. A pod with that name that is not the running
+//! attempt is deleted.
 
 use super::Effect;
 use super::back_out::LATE_CREATE_SECONDS;
@@ -12,15 +14,15 @@ use crate::facts::{CanaryPod, Item, Node, Source};
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
-/// Characters that are kept of a sentence with the words of a pod or its kubelet in it.
+/// Maximum characters of a message that includes pod or kubelet output.
 const MAX_MESSAGE: usize = 400;
 
-/// What is known of the pod of that name.
+/// The state of the canary pod.
 #[derive(Clone, Copy)]
 enum CanaryPodState<'a> {
     Unreadable,
     Missing,
-    /// That of the latest attempt.
+    /// The pod of the latest attempt.
     Latest(&'a CanaryPod),
     Earlier(&'a CanaryPod),
 }
@@ -49,13 +51,13 @@ fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
     found.unwrap_or(CanaryPodState::Missing)
 }
 
-/// The attempt that still speaks for the node.
+/// The attempt that is valid for the node's current boot.
 fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryRecord> {
     let aborted = |canary: &CanaryRecord| canary.ended_at.is_some() && canary.reason.is_empty();
     run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !aborted(canary))
 }
 
-/// Verifying, and all else is green: true where the run may go on. Else the canary is at work, or holds the run.
+/// Whether the run may leave Verifying once all gates pass. Otherwise the canary is running or has put the run in Held.
 pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     let enabled = run.input.settings.canary.enabled;
     match current_attempt(run, node).cloned() {
@@ -68,7 +70,7 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
             return false;
         }
     }
-    run.status.message = format!("all gates are green; waits for the canary, pod {}/{}", names::CANARY, pod_name(run));
+    run.status.message = format!("all gates passed; waiting for canary pod {}/{}", names::CANARY, pod_name(run));
     if enabled && matches!(find(run), CanaryPodState::Missing) {
         run.emit(Effect::CreateCanaryPod { name: pod_name(run), node: run.node_name().to_owned(), mark: mark(run) });
     }
@@ -79,12 +81,12 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
 fn start_attempt(run: &mut Run<'_>, node: &Node) {
     let attempt = run.status.canary.as_ref().map_or(0, |canary| canary.attempt).saturating_add(1);
     let deadline = Time::from(after(run.input.now, run.input.settings.canary.timeout_seconds));
-    let (boot_id, message) = (node.boot_id.clone(), format!("canary started, with time until {deadline}"));
+    let (boot_id, message) = (node.boot_id.clone(), format!("canary started, deadline {deadline}"));
     run.note(&message);
     run.status.canary = Some(CanaryRecord { attempt, boot_id, deadline, message, ..CanaryRecord::default() });
 }
 
-/// Ends the attempt at work if its pod has ended, its time is over, or nobody waits for it any more.
+/// Ends the running attempt if its pod has finished, it has timed out, or the run has left Verifying.
 pub(super) fn evaluate(run: &mut Run<'_>) {
     let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
     let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
@@ -100,10 +102,8 @@ pub(super) fn evaluate(run: &mut Run<'_>) {
                 (Reason::CanaryFailed.as_str(), format!("canary failed: {summary}"), result)
             }
         }
-        _ if run.input.record.phase() != Phase::Verifying => ("", "canary called off".to_owned(), None),
-        found if late => {
-            (Reason::CanaryTimedOut.as_str(), format!("canary did not end in time: {}", timeout_cause(found)), None)
-        }
+        _ if run.input.record.phase() != Phase::Verifying => ("", "canary aborted".to_owned(), None),
+        found if late => (Reason::CanaryTimedOut.as_str(), format!("canary timed out: {}", timeout_cause(found)), None),
         _ => return,
     };
     let message: String = message.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(MAX_MESSAGE).collect();
@@ -120,27 +120,30 @@ fn describe_pod(pod: &CanaryPod) -> String {
 fn timeout_cause(found: CanaryPodState<'_>) -> String {
     match found {
         CanaryPodState::Latest(pod) => describe_pod(pod),
-        CanaryPodState::Earlier(pod) => format!("pod {} of an earlier attempt does not go", pod.metadata.full_name()),
-        CanaryPodState::Unreadable => format!("the pods of namespace {} could not be read", names::CANARY),
+        CanaryPodState::Earlier(pod) => {
+            format!("pod {} from an earlier attempt has not terminated", pod.metadata.full_name())
+        }
+        CanaryPodState::Unreadable => format!("cannot read the pods in namespace {}", names::CANARY),
         CanaryPodState::Missing => {
-            "its pod could not be created; is deploy/canary applied? maint's log has the answer".to_owned()
+            "its pod could not be created; check that deploy/canary is applied, and see maint's log for the error"
+                .to_owned()
         }
     }
 }
 
-/// Whether the run is held for its canary, which green gates do not heal.
+/// Whether the run is Held because of its canary. Passing gates do not resolve that.
 pub(super) fn is_holding_run(run: &Run<'_>, node: &Node) -> bool {
     current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome)
 }
 
-/// `maint resume`: what failed is tried anew.
+/// Handles `maint resume`: a failed attempt is retried.
 pub(super) fn resume(run: &mut Run<'_>) {
     if let Some(canary) = &mut run.status.canary {
         canary.resumed = canary.ended_at.is_some() && canary.reason != Reason::Passed.as_str();
     }
 }
 
-/// Deletes a pod that has nothing more to tell; false while there is one, or may be.
+/// Deletes a pod that is no longer needed. Returns false while a pod exists or may exist.
 fn delete(run: &mut Run<'_>) -> bool {
     let running = run.status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none());
     match find(run) {
@@ -154,7 +157,7 @@ fn delete(run: &mut Run<'_>) -> bool {
     }
 }
 
-/// The last act of a step in flight, so that a deletion that fails holds nothing else up.
+/// Runs last in a step, so that a failed deletion does not block other effects.
 pub(super) fn clean_up(run: &mut Run<'_>) {
     let phase = run.input.record.phase();
     // A step that enters a phase does nothing else.
@@ -163,7 +166,7 @@ pub(super) fn clean_up(run: &mut Run<'_>) {
     }
 }
 
-/// A record that is over: true once no pod is left, and none can come of a request that was still on its way.
+/// For a finished run: whether no pod is left and no pending create request can still produce one.
 pub(super) fn is_gone(run: &mut Run<'_>) -> bool {
     let Some(canary) = &run.status.canary else { return true };
     let ended = canary.ended_at.as_ref().and_then(Time::instant).filter(|_| canary.result.is_none());

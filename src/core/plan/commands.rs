@@ -1,7 +1,7 @@
-//! What people said: halt, hold, resume, cancel, the record's deletion, and words said too early.
+//! Operator commands: halt, hold, resume, cancel, deletion, and claims that come too early.
 //!
-//! Halt and hold are read here and not from the finding of gate `control`, which shows its worst problem only: a hold
-//! would hide a halt that could not be read. What cannot be read is never taken for "not said".
+//! Halt and hold are read directly, because gate `control` reports only its worst problem and a hold would hide an
+//! unreadable halt. An unreadable halt or hold never counts as absent.
 
 use super::run::Run;
 use crate::api::record::OperatorCommand;
@@ -9,14 +9,14 @@ use crate::api::{Action, Document, Halt, Hold, MessageKind, Phase, is_expired, n
 use crate::facts::{ConfigMap, Item, Node, Source};
 use crate::mutant;
 
-/// A halt or a hold.
+/// The state of a halt or a hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Restriction {
-    /// Nobody said it, or it is over.
+    /// Not set, or expired.
     Free,
-    /// Somebody did; by whom.
+    /// Set by this user.
     SetBy(String),
-    /// It could not be read, and may have been said.
+    /// Unreadable, so it may be set.
     Unreadable(String),
 }
 
@@ -27,13 +27,13 @@ impl Restriction {
 }
 
 impl Run<'_> {
-    /// Whether everything is halted.
+    /// The state of the cluster-wide halt.
     pub(super) fn halt(&self) -> Restriction {
         let unreadable = |why: &str| Restriction::Unreadable(why.to_owned());
         let Some(maps) = self.current(&self.input.facts.config_maps, ConfigMap::SPEC.max_age_seconds) else {
-            return unreadable("whether maint is halted could not be read");
+            return unreadable("cannot read whether maint is halted");
         };
-        // Only a dump can show other namespaces; a map that lost the field is taken for ours.
+        // Only a dump can contain other namespaces. A ConfigMap without a namespace counts as maint's.
         let namespace = &self.input.settings.namespace;
         let own = |at: &String| at == namespace || at.is_empty();
         let mut text = None;
@@ -43,7 +43,9 @@ impl Run<'_> {
                     text = map.data.get(names::CONTROL_HALT_KEY);
                 }
                 Item::Good(_) => {}
-                Item::Malformed(_) => return unreadable("whether maint is halted could not be understood"),
+                Item::Malformed(_) => {
+                    return unreadable("cannot determine whether maint is halted: a ConfigMap is malformed");
+                }
             }
         }
         mutant!(IgnoresHalt => return Restriction::Free);
@@ -55,7 +57,7 @@ impl Run<'_> {
         }
     }
 
-    /// Whether somebody holds the node back.
+    /// The state of the node's hold.
     pub(super) fn hold_on(&self, node: &Node) -> Restriction {
         mutant!(IgnoresHold => return Restriction::Free);
         match node.metadata.annotations.get(names::ANNOTATION_HOLD).map(|text| Hold::parse(text)) {
@@ -66,26 +68,24 @@ impl Run<'_> {
         }
     }
 
-    /// After commit a halt lets nothing be written to the node: says so, and whether it is so.
+    /// Whether a halt prevents writes to the node after commit. If so, updates the status message.
     pub(super) fn waits_for_unhalt(&mut self, what: &str) -> bool {
         mutant!(UncordonsUnderHalt => return false);
         match self.halt() {
             Restriction::Free => return false,
-            Restriction::SetBy(by) => {
-                self.status.message = format!("{what}; halted by {by}: nothing moves until unhalt")
-            }
-            Restriction::Unreadable(why) => self.status.message = format!("{what}; nothing moves: {why}"),
+            Restriction::SetBy(by) => self.status.message = format!("{what}; halted by {by}: paused until unhalt"),
+            Restriction::Unreadable(why) => self.status.message = format!("{what}; paused: {why}"),
         }
         true
     }
 
-    /// A `resume` that was not dealt with yet.
+    /// A `resume` that is not acknowledged yet.
     pub(super) fn new_resume(&self) -> Option<OperatorCommand> {
         let command = self.input.record.spec.resume.as_ref();
         command.filter(|command| self.status.heard_resume.as_ref() != Some(command)).cloned()
     }
 
-    /// A `cancel` that was not dealt with yet; before commit any cancel counts.
+    /// A `cancel` that is not acknowledged yet. Before commit, any cancel applies.
     pub(super) fn new_cancel(&self) -> Option<OperatorCommand> {
         let command = self.input.record.spec.cancel.as_ref();
         command.filter(|command| self.status.heard_cancel.as_ref() != Some(command)).cloned()
@@ -99,49 +99,48 @@ impl Run<'_> {
         self.status.heard_cancel.clone_from(&self.input.record.spec.cancel);
     }
 
-    /// Words that have nothing to do in this phase are heard, so that they do not come true hours later.
+    /// Acknowledges commands that do not apply in this phase, so that they cannot take effect hours later.
     pub(super) fn acknowledge_inapplicable_commands(&mut self, phase: Phase) {
         if let Some(command) = self.new_resume()
             && !matches!(phase, Phase::Held | Phase::Verifying)
         {
             self.acknowledge_resume();
             if phase.is_in_flight() {
-                self.note(format!("{} said resume while nothing was held", command.by));
+                self.note(format!("ignored a resume by {}: the run is not held", command.by));
             }
         }
         if !phase.is_committed() {
             return;
         }
         if self.is_deleted() {
-            self.warn("the record was deleted after it was committed: the node is proven all the same");
+            self.warn("the Maintenance was deleted after commit: maint still verifies the node");
         }
         let Some(command) = self.new_cancel() else { return };
         match (phase, command.accept) {
-            // `held` obeys it.
+            // The Held phase handles it.
             (Phase::Held, true) => return,
             (Phase::Returning, true) if super::can_abort(self.input.record) => return,
             (Phase::Held, false) => self.warn(format!(
-                "{} cancelled it while it was held: the node stays as it is until `maint cancel {} --accept`",
+                "{} cancelled the run while it was held: the node is left unchanged until `maint cancel {} \
+                 --accept`",
                 command.by,
                 self.name()
             )),
             _ => {
-                self.warn(format!(
-                    "{} cancelled it after it was committed: the node is proven all the same",
-                    command.by
-                ));
+                self.warn(format!("{} cancelled the run after commit: maint still verifies the node", command.by));
                 self.notify_operator_of_cancel(phase, &command.by);
             }
         }
         self.acknowledge_cancel();
     }
 
-    /// Somebody was told to act, and now it is called off: he may not have acted yet.
+    /// Notifies an operator who received the GO that the run was cancelled. They may not have acted yet.
     fn notify_operator_of_cancel(&mut self, phase: Phase, by: &str) {
         let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.record.spec.command_waits;
         if by_operator && phase == Phase::Returning {
             let text = format!(
-                "{by} called it off after the go: do not act on {} if you have not yet; if you have: maint done {}",
+                "{by} cancelled the run after the GO: do not start the maintenance on {}; if you already have, \
+                 run: maint done {}",
                 self.node_name(),
                 self.name()
             );
@@ -149,19 +148,19 @@ impl Run<'_> {
         }
     }
 
-    /// A claim or a `done` that came before anything was offered: it can be said only once, so that this record can
-    /// never be acted on in order.
+    /// The error for a claim or `done` that precedes the first intent. Each can be set only once, so the run cannot
+    /// continue.
     pub(super) fn early_command_error(&self) -> Option<String> {
         let spec = &self.input.record.spec;
         if self.status.offered_at.is_some() || !matches!(self.action(), Ok(Action::External)) {
             return None;
         }
         let claimed = spec.claimed.as_ref().map(|command| (command, "claimed the command"));
-        let (command, what) = claimed.or(spec.action_done.as_ref().map(|command| (command, "said done")))?;
-        Some(format!("{} {what} before it was offered: look at the node, and ask anew", command.by))
+        let (command, what) = claimed.or(spec.action_done.as_ref().map(|command| (command, "reported done")))?;
+        Some(format!("{} {what} before maint allowed the action: check the node and create a new request", command.by))
     }
 
-    /// The offered act was taken by a program, or is over.
+    /// Whether the offered action was claimed or reported as done.
     pub(super) fn was_claimed(&self) -> bool {
         let spec = &self.input.record.spec;
         self.status.offered_at.is_some() && (spec.claimed.is_some() || spec.action_done.is_some())

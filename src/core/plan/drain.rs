@@ -1,4 +1,5 @@
-//! Which pods go next, and what the record says of it. What may go is decided in [`crate::drain`].
+//! Selects the next evictions and records drain progress in the status. [`crate::drain`] decides which pods may be
+//! evicted.
 
 use jiff::Timestamp;
 
@@ -12,28 +13,28 @@ use crate::drain::{
 };
 use crate::facts::Maintenance as Record;
 
-/// Names kept of who is still there.
+/// Maximum number of remaining pods that the status lists.
 const MAX_WAITING: usize = 20;
-/// After so many seconds of its drain a run has seen the record of every drain that began before it.
+/// After draining for this long, a run has observed every drain that started before it.
 const VISIBILITY_SECONDS: i64 = 3;
-/// Workloads that are named of those that are short of replicas meanwhile.
+/// Maximum number of named workloads that have no replica during the drain.
 const MAX_NAMED_WORKLOADS: usize = 5;
-/// How often parked pods are looked at when nothing wakes: a change of a budget does.
+/// Poll interval for blocked pods. A PodDisruptionBudget change triggers an earlier step.
 const BLOCKED_POLL_SECONDS: i64 = POLL_SECONDS / 2;
 
-/// What the node's pods say.
+/// The state of a drain.
 pub(super) enum DrainState {
-    /// The pods could not be read, or one of them could not be understood.
+    /// The pods could not be read, or one is malformed.
     Unknown,
-    /// Nothing that must go is left.
+    /// No pods are left to evict.
     Empty,
-    /// These are evicted now, none where all only wait, and for what.
+    /// The evictions to send now, possibly none, and what the drain waits for.
     InProgress(Vec<Eviction>, DrainTriggers),
     /// No eviction will ever be accepted.
     Impossible(String),
 }
 
-/// The node's pods, but for those that we put there ourselves.
+/// The node's pods, except the helper pods of this run.
 fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
     let question = DrainInput {
         node: run.node_name(),
@@ -46,15 +47,15 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
     Ok(view)
 }
 
-/// The node of another run whose drain comes before this one. Records that could not be read are asked about by the gate
-/// `exclusive`, at each look.
+/// The node of another run whose drain takes precedence. Gate `exclusive` handles unreadable Maintenances in every
+/// step.
 fn preceding_drain(run: &Run<'_>) -> Option<String> {
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
     earliest_drain((started, run.uid()), run.input.facts.maintenances.good(), run.input.now)
 }
 
-/// Of several drains that which began first is first, then by uid. Times of records are whole seconds: until each of two
-/// has certainly seen the other, neither is.
+/// Orders drains by start time, then by uid. Status times have a resolution of one second, so neither of two drains is
+/// first until each has certainly observed the other.
 fn earliest_drain<'r>(
     (started, uid): (Option<Timestamp>, &str),
     records: impl Iterator<Item = &'r Record>,
@@ -62,7 +63,7 @@ fn earliest_drain<'r>(
 ) -> Option<String> {
     let started = started.unwrap_or(now);
     let young = now < after(started, VISIBILITY_SECONDS);
-    // One that does not say since when is taken for the first.
+    // A drain without a start time counts as first.
     let key = |at: Option<Timestamp>, uid: &'r str| (at.unwrap_or(Timestamp::MIN), uid);
     let others = records.filter(|one| one.phase == Phase::Draining && one.metadata.uid != uid);
     let first = others.min_by_key(|one| key(one.step_started, &one.metadata.uid))?;
@@ -70,7 +71,7 @@ fn earliest_drain<'r>(
     (young || before).then(|| first.node_name.clone())
 }
 
-/// Looks at the node's pods, keeps the numbers in the record, and says who is asked now.
+/// Evaluates the node's pods, updates the counts in the status and selects the next evictions.
 pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
     let Ok(view) = view(run) else { return DrainState::Unknown };
     let found = next_step(&view, run.input.answers, run.input.now);
@@ -94,7 +95,7 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
     }
 }
 
-/// The drain ends before it is done: how many went until now, where that can be told. Numbers of a drain are written late.
+/// Updates the counts of a drain that ends early, if the pods can be read. They lag behind the evictions.
 pub(super) fn update_final_counts(run: &mut Run<'_>) {
     if run.status.drain.is_none() {
         return;
@@ -104,7 +105,7 @@ pub(super) fn update_final_counts(run: &mut Run<'_>) {
     }
 }
 
-/// The gates agree: these go, and the drain waits for that.
+/// Requests the evictions and stores what the drain waits for. Call it only while the gates pass.
 pub(super) fn evict(run: &mut Run<'_>, next: Vec<Eviction>, awaits: DrainTriggers) {
     run.awaits = Some(awaits);
     if !next.is_empty() {
@@ -112,8 +113,7 @@ pub(super) fn evict(run: &mut Run<'_>, next: Vec<Eviction>, awaits: DrainTrigger
     }
 }
 
-/// How soon to look again when nothing wakes. A watch tells when pods are gone; what comes of an eviction, and of a
-/// StatefulSet, only a look tells.
+/// The poll interval. A watch reports deleted pods, but only polling shows eviction results and StatefulSet progress.
 fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
     let any = |which: fn(&WaitReason) -> bool| waiting.iter().any(|one| which(&one.why));
     let soon = any(|why| why.is_evicting() || matches!(why, WaitReason::StatefulSet { .. }));
@@ -126,13 +126,13 @@ fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
     }
 }
 
-/// Names of pods that are on the node although it was drained; none where that is not known.
+/// The pods that are on the node after the drain, or `None` if that is unknown.
 pub(super) fn returned_pods(run: &Run<'_>) -> Option<Vec<String>> {
     let view = view(run).ok()?;
     Some(view.to_evict().map(|entry| entry.pod.metadata.full_name()).collect())
 }
 
-/// What the drain will be like, once, in the timeline.
+/// Adds a summary of the drain plan to the timeline.
 fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
     let deadline =
         run.status.limits.as_ref().map_or(run.settings().drain_timeout_seconds, |limits| limits.drain_seconds);
@@ -148,14 +148,15 @@ fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
     }
 }
 
-/// Who is without a replica meanwhile, and what helps the first one that can be helped.
+/// Names the workloads that have no replica during the drain, with the first available remedy.
 fn downtime_note(short: &[&Warning]) -> Option<String> {
     let more = short.len().saturating_sub(MAX_NAMED_WORKLOADS);
     let more = if more > 0 { format!(", and {more} more") } else { String::new() };
     let named = short.iter().take(MAX_NAMED_WORKLOADS).map(|one| one.object.as_str()).collect::<Vec<_>>().join(", ");
     let remedy = short.iter().find(|one| !one.remedy.is_empty());
     let remedy = remedy.map_or_else(String::new, |one| format!("; {}: {}", one.object, one.remedy));
-    (!short.is_empty()).then(|| format!("without a replica elsewhere, and away for a while: {named}{more}{remedy}"))
+    (!short.is_empty())
+        .then(|| format!("temporarily unavailable, with no replica on another node: {named}{more}{remedy}"))
 }
 
 fn count(number: usize) -> i64 {
@@ -172,18 +173,18 @@ fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
     run.status.drain = Some(drain);
 }
 
-/// Who is still there, why and since when; a line of before that says the same keeps its time.
+/// Describes a remaining pod, why it remains and since when. An unchanged cause keeps its earlier time.
 fn line(waiting: &WaitingPod, before: &[String], now: &str) -> String {
     let prefix = format!("{} {}", waiting.full_name(), waiting.why.summary());
     if matches!(waiting.why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. }) {
-        // When it is or was due says more than since when.
+        // The due time is more useful than the start time.
         let detail = waiting.why.detail();
         return if detail.is_empty() { prefix } else { format!("{prefix}: {detail}") };
     }
     if matches!(waiting.why, WaitReason::Evicting | WaitReason::InFlight)
         && let Some(previous) = before.iter().find(|line| reports_block(line, &waiting.full_name()))
     {
-        // Asked once more: until there is another answer, the last one is what is known.
+        // During a retry, keep the previous response until a new one arrives.
         return previous.clone();
     }
     let prefix = format!("{prefix}, since ");
@@ -193,21 +194,28 @@ fn line(waiting: &WaitingPod, before: &[String], now: &str) -> String {
     if detail.is_empty() { format!("{prefix}{since}") } else { format!("{prefix}{since}: {detail}") }
 }
 
-/// Whether a line says that something held this pod.
+/// Whether a line reports that this pod's eviction was blocked.
 fn reports_block(line: &str, name: &str) -> bool {
     let says = line.strip_prefix(name).and_then(|rest| rest.strip_prefix(' '));
     says.is_some_and(|says| {
-        ["was refused", "was denied", "was not evicted", "is blocked", "is on the node again"]
-            .iter()
-            .any(|one| says.starts_with(one))
+        [
+            "was refused",
+            "was denied",
+            "was not evicted",
+            "is blocked",
+            "was recreated on the node",
+            "is on the node again",
+        ]
+        .iter()
+        .any(|one| says.starts_with(one))
     })
 }
 
-/// Who is still there, in one line.
+/// The remaining pods in one line.
 pub(super) fn waiting_line(run: &Run<'_>) -> String {
-    let Some(drain) = &run.status.drain else { return "the node's pods could not be read".to_owned() };
+    let Some(drain) = &run.status.drain else { return "cannot read the node's pods".to_owned() };
     if drain.left == 0 {
-        return "they are gone now, and gates held it up".to_owned();
+        return "all pods are gone, but gates blocked the run".to_owned();
     }
     let shown = count(drain.waiting.len());
     let more = if drain.left > shown { format!("; and {} more", drain.left - shown) } else { String::new() };
@@ -235,10 +243,15 @@ mod tests {
             ("alone", vec![own()], 60, None),
             ("before", vec![own(), record("z", "n2", "Draining", Some(9))], 60, Some("n2")),
             ("after", vec![own(), record("a", "n2", "Draining", Some(11))], 60, None),
-            ("after, and not seen for sure", vec![own(), record("a", "n2", "Draining", Some(11))], 12, Some("n2")),
+            (
+                "after, but possibly not yet observed",
+                vec![own(), record("a", "n2", "Draining", Some(11))],
+                12,
+                Some("n2"),
+            ),
             ("in the same second, by uid", vec![own(), record("a", "n2", "Draining", Some(10))], 13, Some("n2")),
-            ("in the same second, ours", vec![own(), record("z", "n2", "Draining", Some(10))], 13, None),
-            ("since when is not told", vec![own(), record("z", "n2", "Draining", None)], 60, Some("n2")),
+            ("in the same second, this run first", vec![own(), record("z", "n2", "Draining", Some(10))], 13, None),
+            ("no start time", vec![own(), record("z", "n2", "Draining", None)], 60, Some("n2")),
             ("in another phase", vec![own(), record("a", "n2", "Returning", Some(1))], 12, None),
             (
                 "the first of several",
@@ -263,7 +276,7 @@ mod tests {
         };
         let (db, web) = (of("db", ""), of("web", "kubectl -n shop scale deployment web --replicas=2"));
         assert_eq!(downtime_note(&[]), None);
-        let prefix = "without a replica elsewhere, and away for a while: ReplicaSet shop/db";
+        let prefix = "temporarily unavailable, with no replica on another node: ReplicaSet shop/db";
         assert_eq!(downtime_note(&[&db]).as_deref(), Some(prefix));
         let expected = format!(
             "{prefix}, ReplicaSet shop/web; ReplicaSet shop/web: kubectl -n shop scale deployment web --replicas=2"
@@ -318,22 +331,22 @@ mod tests {
                 vec!["shop/web-0 was refused by budget web, since 2026"],
                 "shop/web-0 was refused by budget web, since 2026-11-30T01:00:09Z: no",
             ),
-            ("asked once more", of(WaitReason::Evicting), vec![same], same),
+            ("eviction retried", of(WaitReason::Evicting), vec![same], same),
             (
-                "back once more",
+                "returned again",
                 of(WaitReason::Rescheduled { times: 2, tolerates_cordon: true, until: at(now) }),
                 vec!["shop/web-0 is on the node again after its eviction, since 2026-11-30T01:00:00Z: evicted once"],
                 "shop/web-0 is on the node again after its eviction, since 2026-11-30T01:00:00Z: evicted 2 times, and it \
                  tolerates the cordon: take that toleration away, scale it down, or leave it here by a rule",
             ),
             (
-                "asked for the first time",
+                "first eviction",
                 of(WaitReason::Evicting),
                 vec![],
                 "shop/web-0 is asked to go, since 2026-11-30T01:00:09Z",
             ),
             (
-                "asked after its turn came",
+                "evicted after waiting for its turn",
                 of(WaitReason::Evicting),
                 vec!["shop/web-0 waits for its turn, since 2026-11-30T01:00:00Z"],
                 "shop/web-0 is asked to go, since 2026-11-30T01:00:09Z",

@@ -1,4 +1,4 @@
-//! What a step asks to be done. Each act carries what it needs to be refused when the world has moved on.
+//! The writes that a step requests. Each carries the preconditions that make it fail if the cluster has changed.
 
 use jiff::Timestamp;
 
@@ -9,28 +9,28 @@ use crate::drain::Eviction;
 /// One write to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Puts our finalizer on the record.
+    /// Adds maint's finalizer to the Maintenance.
     AddFinalizer,
-    /// Takes it off.
+    /// Removes the finalizer.
     RemoveFinalizer,
-    /// Cordons the node and writes our owner annotation, in one request guarded by `resource_version`. With the node
-    /// cordoned already it only writes the annotation: a new term, or somebody else's cordon that a person allowed.
+    /// Cordons the node and writes the owner annotation in one request, guarded by `resource_version`. On a cordoned
+    /// node it only writes the annotation, either for a new term or for an existing cordon that the operator allowed.
     Cordon {
         /// The node.
         node: String,
         /// Its resourceVersion as read.
         resource_version: String,
-        /// Who we are.
+        /// The run and term that own the cordon.
         owner: Owner,
     },
-    /// Uncordons the node and drops our annotations, in one request guarded by `resource_version`.
+    /// Uncordons the node and removes maint's annotations in one request, guarded by `resource_version`.
     Uncordon {
         /// The node.
         node: String,
         /// Its resourceVersion as read.
         resource_version: String,
     },
-    /// Drops our owner annotation and leaves the cordon.
+    /// Removes the owner annotation and leaves the cordon.
     DropOwner {
         /// The node.
         node: String,
@@ -39,7 +39,7 @@ pub enum Effect {
     },
     /// Evicts pods, each guarded by its uid.
     Evict(Vec<Eviction>),
-    /// Creates the pod that makes the node go down; its name is the record's, so that a second one cannot exist.
+    /// Creates the pod that runs the action. It is named after the Maintenance, so there can be only one.
     CreateActionPod {
         /// Name of the pod.
         name: String,
@@ -48,14 +48,14 @@ pub enum Effect {
         /// The pod acts on this boot ID only.
         boot_id: String,
     },
-    /// Deletes it.
+    /// Deletes the action pod.
     DeleteActionPod {
         /// Name of the pod.
         name: String,
         /// Its uid.
         uid: String,
     },
-    /// Creates a pod that puts kured's sentinel file on the node, or takes it away; its name is the record's.
+    /// Creates a pod that creates or removes kured's sentinel file on the node. It is named after the Maintenance.
     CreateSentinelPod {
         /// Name of the pod.
         name: String,
@@ -63,12 +63,12 @@ pub enum Effect {
         node: String,
         /// The file on the node.
         path: String,
-        /// What the file says, so that nobody else's is taken for ours.
+        /// The file content, which identifies this run as the owner.
         mark: String,
-        /// The boot on which the file is wanted; none: it is taken away.
+        /// The boot ID on which to create the file. `None` removes the file.
         wanted_on: Option<String>,
     },
-    /// Deletes it.
+    /// Deletes a sentinel pod.
     DeleteSentinelPod {
         /// Name of the pod.
         name: String,
@@ -84,7 +84,7 @@ pub enum Effect {
         /// The pod that it stands in for.
         of: Preflight,
     },
-    /// Deletes it.
+    /// Deletes the preflight pod.
     DeletePreflightPod {
         /// Its namespace.
         namespace: String,
@@ -93,25 +93,25 @@ pub enum Effect {
         /// Its uid.
         uid: String,
     },
-    /// Creates the canary's pod; its name is the record's.
+    /// Creates the canary pod, named after the Maintenance.
     CreateCanaryPod {
         /// Name of the pod.
         name: String,
         /// The node.
         node: String,
-        /// Which attempt of which record it is.
+        /// Identifies the Maintenance and the attempt.
         mark: String,
     },
-    /// Deletes it.
+    /// Deletes the canary pod.
     DeleteCanaryPod {
         /// Name of the pod.
         name: String,
         /// Its uid.
         uid: String,
     },
-    /// Changes kured's lock from what was read to something else, by compare-and-swap of the value.
+    /// Changes kured's lock with a compare-and-swap.
     SetLock(SetLock),
-    /// Writes that the node was found good after its present boot.
+    /// Marks the node's current boot as verified.
     MarkVerified {
         /// The node.
         node: String,
@@ -119,7 +119,7 @@ pub enum Effect {
         resource_version: String,
         /// Its boot ID.
         boot_id: String,
-        /// When it was found good.
+        /// When it was verified.
         at: Timestamp,
     },
 }
@@ -145,7 +145,7 @@ impl Preflight {
 }
 
 impl Effect {
-    /// The name of the pod that it creates for the action, if it creates one.
+    /// The name of the action, sentinel or preflight pod that this effect creates, if any.
     #[must_use]
     pub fn created_pod(&self) -> Option<&str> {
         match self {
@@ -156,7 +156,7 @@ impl Effect {
         }
     }
 
-    /// A stable word for logs and metrics.
+    /// A stable name for logs and metrics.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
@@ -181,7 +181,7 @@ impl Effect {
     }
 }
 
-/// A change of kured's lock annotation. It is void where the value is no longer what was read.
+/// A change to kured's lock annotation. It fails if the value has changed since it was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetLock {
     /// Namespace of kured's DaemonSet.
@@ -190,28 +190,27 @@ pub struct SetLock {
     pub name: String,
     /// The annotation's key.
     pub key: String,
-    /// The value as read; none where there was no annotation.
+    /// The value as read, or `None` if there was no annotation.
     pub before: Option<String>,
-    /// The value to be; none takes the annotation away.
+    /// The new value. `None` removes the annotation.
     pub after: Option<String>,
-    /// What for.
+    /// The purpose of the change.
     pub why: LockChange,
 }
 
 /// Why kured's lock is changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LockChange {
-    /// It becomes ours, so that no kured can take it.
+    /// Takes the lock, so that kured cannot.
     Take,
-    /// Ours is given back.
+    /// Releases maint's entries.
     Release,
-    /// kured's entry for the node is made to say that the node was cordoned before, so that kured leaves the uncordon
-    /// to us.
+    /// Marks the node as previously cordoned in kured's entry, so that kured leaves the uncordon to maint.
     KeepCordon,
 }
 
 impl LockChange {
-    /// A stable word for logs and metrics.
+    /// A stable name for logs and metrics.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! An action that fails: what the record keeps of it, and how an operator aborts or retries it.
+//! Handles a failed action: records the failure in the status and lets an operator abort or retry.
 
 use super::Effect;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
@@ -7,7 +7,7 @@ use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::{Cause, Diagnosis, Node, Pod};
 use crate::text::tail;
 
-/// Characters of output that a record keeps.
+/// Maximum characters of output in the status.
 const OUTPUT_CHARS: usize = 1024;
 /// How long a pod may fail to start. The kubelet retries a failed pull after 10 s.
 const START_SECONDS: i64 = 20;
@@ -23,7 +23,7 @@ pub struct Rejection {
     pub pod: String,
     /// The latest error.
     pub message: String,
-    /// How often in a row.
+    /// The number of consecutive rejections.
     pub count: u32,
 }
 
@@ -88,7 +88,7 @@ fn reported(run: &Run<'_>) -> Option<ActionFailure> {
     }
 }
 
-/// Whether a reboot that is under way ends a command like this too.
+/// Whether a reboot in progress can also end a command this way.
 fn may_be_caused_by_reboot(failure: &ActionFailure) -> bool {
     match (failure.reason.as_str(), failure.exit_code) {
         ("OOMKilled", _) => false,
@@ -137,7 +137,7 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
 fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     let (namespace, pod) = failure.pod.split_once('/').unwrap_or_default();
     let text = format!(
-        "kured ended with {failure} instead of rebooting {}; its log: kubectl -n {namespace} logs --previous {pod}",
+        "kured failed with {failure} instead of rebooting {}; see: kubectl -n {namespace} logs --previous {pod}",
         run.node_name()
     );
     run.status.message = text.clone();

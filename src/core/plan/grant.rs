@@ -1,9 +1,9 @@
-//! Action `kured`: its question, the grant, and the end of a wish.
+//! Action `kured`: handles kured's query, the grant, and withdrawn reboot requests.
 //!
-//! The grant is `status.intent`: whoever answers kured says `go` only while it is valid, on its boot, in Acting, with
-//! nothing to close and with a lock that does not name the node. It is given after a question that was refused since
-//! the cordon was seen (kured reads the node before it asks, so what it remembers of the node's cordon is then right),
-//! and renewed only by a step whose gates agree.
+//! The grant is `status.intent`. A replica responds `go` only while the intent is valid for the current boot, the run
+//! is in Acting, no grant is being closed and the lock does not name the node. The grant requires a query that was
+//! refused after the cordon was observed: kured reads the node before it queries, so it then knows about the cordon.
+//! The grant is renewed only while the gates pass.
 
 use super::closing::{can_grant_again, ensure_lock_released};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
@@ -14,9 +14,9 @@ use crate::facts::{Item, Node, Pod};
 use crate::kured::{LockLocation, LockLocations};
 use crate::mutant;
 
-/// A grant that nobody renews is over after this long at most, in seconds: nobody's `go` outlives its leader by more.
+/// Maximum lifetime of a grant in seconds, unless it is renewed. A `go` outlives its leader by at most this long.
 const GRANT_SECONDS: i64 = 30;
-/// Silence after which a wish of kured is over: at least so long, and so many of its periods.
+/// A request from kured expires when kured has not queried for at least this long and this many periods.
 const SILENCE_SECONDS: i64 = 30 * 60;
 const SILENCE_PERIODS: i64 = 3;
 
@@ -33,13 +33,13 @@ impl<'a> Run<'a> {
         self.status.kured.as_ref()?.closing.as_ref()
     }
 
-    /// The last question that somebody heard. One that cannot be read proves nothing.
+    /// The last recorded query from kured. An unparsable one is ignored.
     pub(super) fn last_query(&self) -> Option<LastQuery> {
         let annotations = self.input.record.metadata.annotations.as_ref()?;
         LastQuery::parse(annotations.get(names::ANNOTATION_ASKED)?).ok()
     }
 
-    /// A question must be heard from now on.
+    /// Starts a new epoch, so that only later queries count.
     pub(super) fn raise_epoch(&mut self) {
         if self.uses_kured() {
             let kured = self.kured_mut();
@@ -47,7 +47,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// kured's pods on the node; none where that could not be read.
+    /// kured's pods on the node, or `None` if they could not be read.
     pub(super) fn kured_pods(&self) -> Option<Vec<&'a Pod>> {
         let LockLocations::Found(places) = self.locks() else { return None };
         let items = self.current(&self.input.facts.target_pods, Pod::ON_TARGET.max_age_seconds)?;
@@ -56,7 +56,7 @@ impl<'a> Run<'a> {
             match item {
                 Item::Good(pod) if places.iter().any(|place| place.is_taken_by(pod)) => found.push(pod),
                 Item::Good(_) => {}
-                // It may be kured's.
+                // The malformed pod may be kured's.
                 Item::Malformed(_) => return None,
             }
         }
@@ -69,7 +69,7 @@ impl<'a> Run<'a> {
         ids.join(",")
     }
 
-    /// The kured that looks after the node: by its pod there, else the first.
+    /// The kured installation for the node: the one with a pod on it, otherwise the first.
     pub(super) fn kured_place(&self) -> Option<LockLocation> {
         let LockLocations::Found(places) = self.locks() else { return None };
         let pods = self.kured_pods().unwrap_or_default();
@@ -82,11 +82,11 @@ pub(super) fn process_id(pod: &Pod) -> String {
     format!("{}/{}", pod.metadata.uid, pod.restarts)
 }
 
-/// Acting, all gates agree: asks for the sentinel, waits for kured's question, grants, renews.
+/// Acting with all gates passing: creates the sentinel, waits for kured's query, then gives and renews the grant.
 pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
     let Some(place) = run.kured_place() else {
-        // Gates asked it a moment ago; without it there is nobody to grant anything to.
-        run.status.message = "waits: where kured runs could not be read".to_owned();
+        // The gates have just checked this. Without a kured installation, no grant is possible.
+        run.status.message = "waits: cannot determine where kured runs".to_owned();
         run.withdraw();
         return run.requeue_in(FAST_POLL_SECONDS);
     };
@@ -96,7 +96,7 @@ pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
     }
     let epoch = run.status.kured.as_ref().map_or(0, |kured| kured.ask_epoch);
     let queried = run.last_query().is_some_and(|query| query.epoch >= epoch);
-    // An epoch of 0 was never raised: then nothing was done that a question could have come after.
+    // Epoch 0 was never raised, so no query can be known to have followed the cordon.
     let awaits_query = epoch == 0 || (!queried && run.status.intent.is_none());
     mutant!(GrantsUnasked => let awaits_query = false);
     if awaits_query {
@@ -105,8 +105,8 @@ pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
         }
         if sentinel::ensure_created(run, node) {
             run.status.message = format!(
-                "waits for kured's question; it looks every {} s while its node wants a reboot",
-                place.period_seconds
+                "waiting for kured's query; kured queries every {} while its node needs a reboot",
+                crate::text::duration(place.period_seconds)
             );
             run.requeue_in(POLL_SECONDS);
         }
@@ -123,7 +123,7 @@ fn grant(run: &mut Run<'_>, node: &Node, place: &LockLocation) {
     let before = run.status.intent.take().filter(|intent| intent.boot_id == node.boot_id);
     if before.is_none() {
         run.kured_mut().pod = run.kured_pod_ids();
-        run.note(format!("granted: kured may replace boot {}", node.boot_id));
+        run.note(format!("granted: kured may reboot the node from boot {}", node.boot_id));
     }
     run.status.offered_at.get_or_insert_with(|| Time::from(now));
     let lifetime = seconds;
@@ -133,26 +133,33 @@ fn grant(run: &mut Run<'_>, node: &Node, place: &LockLocation) {
         at: before.map_or_else(|| Time::from(now), |intent| intent.at),
         valid_until: Time::from(after(now, lifetime)),
     });
-    run.status.message = format!("granted: kured acts at its next look, at most {} s away", place.period_seconds);
+    run.status.message = format!(
+        "granted: kured reboots the node at its next check, within {}",
+        crate::text::duration(place.period_seconds)
+    );
     run.requeue_in((seconds / 3).clamp(1, POLL_SECONDS));
 }
 
-/// Why nobody took what Acting offered, at its deadline.
+/// Explains why Acting reached its deadline.
 pub(super) fn timeout_message(run: &Run<'_>, limit: i64) -> String {
+    let limit = crate::text::duration(limit);
     if run.status.intent.is_some() {
-        return format!("kured was granted the reboot and did not take its lock within {limit} s");
+        return format!("kured was granted the reboot but did not take its lock within {limit}");
     }
     if run.closing().is_some() {
-        return format!("within {limit} s kured did not show that it heard no after a grant was taken back");
+        return format!("kured did not query maint again within {limit} after its grant was withdrawn");
     }
-    format!("kured did not ask within {limit} s after the cordon: is it on the node, in its window, and pointed at us")
+    format!(
+        "kured did not query maint within {limit} after the cordon: check that it runs on the node, is inside \
+         its reboot window and has --prometheus-url set to maint"
+    )
 }
 
-/// Pending: why whoever wished it no longer does.
+/// Pending: why the reboot is no longer requested, if so.
 pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
     let requested_on = run.input.record.spec.boot_id.as_ref();
     if let Some(boot) = requested_on.filter(|boot| !boot.is_empty() && **boot != node.boot_id) {
-        return Some(format!("the node booted since it was wished (boot {boot} then, {} now)", node.boot_id));
+        return Some(format!("the node rebooted after the request (boot {boot} then, {} now)", node.boot_id));
     }
     if !run.uses_kured() || run.trigger() == Trigger::Manual {
         return None;
@@ -161,7 +168,7 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
     let new_leader = run.input.record.status.as_ref().is_none_or(|status| status.term != run.input.term);
     let kured = run.kured_mut();
     if new_leader || kured.listening_since.is_none() {
-        // Nobody may have listened before.
+        // Earlier queries may have gone unrecorded.
         kured.listening_since = Some(Time::from(now));
     }
     let listening = kured.listening_since.as_ref().and_then(Time::instant)?;
@@ -170,20 +177,21 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
     let ready = run.kured_pods()?.iter().any(|pod| pod.is_ready());
     let limit = SILENCE_SECONDS.max(place.period_seconds.saturating_mul(SILENCE_PERIODS));
     let silent = now >= after(query.at.max(listening), limit);
-    // Outside its own window kured asks nothing, and a window that is not known is not judged.
+    // kured does not query outside its own window, so silence counts only if that window is known to be always open.
     (ready && place.always_open && silent).then(|| {
-        format!("kured has not asked since {}, and looks every {} s", Time::from(query.at), place.period_seconds)
+        let period = crate::text::duration(place.period_seconds);
+        format!("kured has not queried maint since {}, although it checks every {period}", Time::from(query.at))
     })
 }
 
-/// Whether kured itself wants the reboot, as far as can be seen before it was asked for.
+/// Whether kured already wants the reboot without a sentinel from maint, as far as is known.
 pub(super) fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool {
     let annotated =
         node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS));
     annotated || run.last_query().is_some_and(|query| query.source == QueryOrigin::Kured)
 }
 
-/// What kured left on the node, for a warning at the end.
+/// A warning about the annotation that kured left on the node, if any.
 pub(super) fn leftover_warning(node: &Node) -> Option<String> {
     node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS).then(|| {
         let (key, name) = (names::ANNOTATION_KURED_IN_PROGRESS, &node.metadata.name);

@@ -1,6 +1,6 @@
-//! Held: our cordon stays on purpose; the run goes on observing and waits for a person, or for the node to heal.
+//! The Held phase. The run keeps its cordon and keeps observing the node until an operator acts or the node recovers.
 //!
-//! A run that is `NotSettled` holds no cordon: it only keeps its place in the queue, and every text says so.
+//! A `NotSettled` run has no cordon and only keeps its place in the queue. Its messages state that.
 
 use super::Effect;
 use super::before_commit::record_return;
@@ -44,28 +44,29 @@ pub(super) fn step(run: &mut Run<'_>) {
         }
         run.acknowledge_resume();
         let node = run.node_name();
-        run.warn(format!("{} resumed it while the node is on hold: `maint release {node}` comes first", command.by));
+        run.warn(format!("{} resumed the run while the node is on hold: run `maint release {node}` first", command.by));
     }
     if on_hold {
         return run.requeue_in(POLL_SECONDS);
     }
     if run.status.outcome == Outcome::NodeOnHold.as_str() {
-        return run.enter(Phase::Verifying, "the hold was released: proven anew");
+        return run.enter(Phase::Verifying, "the hold was released: verifying again");
     }
     if run.settings().when_healed == WhenHealed::Finish {
         let was_back = run.status.returned_at.is_some();
         if !was_back && returning::is_back(run, node) {
             record_return(run, node);
-            return run.enter(Phase::Verifying, "the node is back after all");
+            return run.enter(Phase::Verifying, "the node is back");
         }
         if was_back && verify::all_pass(&findings) && !canary::is_holding_run(run, node) {
-            return run.enter(Phase::Verifying, "what was broken is whole: proven anew");
+            return run.enter(Phase::Verifying, "the failed gates now pass: verifying again");
         }
     }
     run.requeue_in(POLL_SECONDS);
 }
 
-/// `maint resume`: proven anew; with `--accept` it goes on as if it were green, and the record says so for ever.
+/// Handles `maint resume`, which verifies the node again. With `--accept`, the run continues unverified and the status
+/// records that permanently.
 fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
     if !accept && failure::can_retry(run.input.record) && Run::is_ready(node) && !run.has_new_boot(node) {
         return failure::retry(run, by);
@@ -76,42 +77,46 @@ fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: boo
         if run.status.returned_at.is_none() {
             record_return(run, node);
         }
-        return run.enter(Phase::Verifying, format!("{by} resumed it: proven anew"));
+        return run.enter(Phase::Verifying, format!("{by} resumed the run: verifying again"));
     }
     if unsettled {
-        // The cordon is off already: nothing is left to do but to believe it.
+        // The node is already uncordoned, so accepting ends the run.
         if release_node(run, node, false) {
             return;
         }
         run.acknowledge_resume();
-        run.warn(format!("{by} accepted it unsettled"));
-        return run.end(Phase::Succeeded, Outcome::AcceptedUnproven.as_str(), format!("{by} accepted it unsettled"));
+        run.warn(format!("{by} accepted the run before the cluster settled"));
+        return run.end(
+            Phase::Succeeded,
+            Outcome::AcceptedUnproven.as_str(),
+            format!("{by} accepted the run before the cluster settled"),
+        );
     }
     run.acknowledge_resume();
     accept_unverified(run, by);
 }
 
-/// Goes on as if it were green.
+/// Continues as if verification had passed.
 pub(super) fn accept_unverified(run: &mut Run<'_>, by: &str) {
-    run.warn(format!("{by} accepted it unproven"));
+    run.warn(format!("{by} accepted the node without verification"));
     by.clone_into(&mut run.status.accepted_by);
-    run.enter(Phase::Uncordoning, format!("{by} accepted it unproven"));
+    run.enter(Phase::Uncordoning, format!("{by} accepted the node without verification"));
 }
 
 fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &str) {
-    // A hold beats everything: then the cordon stays, as it does before commit.
+    // A hold takes precedence and keeps the cordon, as it does before commit.
     let keep = !run.hold_on(node).is_free();
     if release_node(run, node, keep) {
         return;
     }
     run.acknowledge_cancel();
-    // The taint follows the field later, by a controller.
+    // Check the field only. A controller updates the taint later.
     let cordon = if node.unschedulable { "; the node stays cordoned" } else { "" };
-    let why = format!("{by} cancelled it and accepted the node unproven{cordon}");
+    let why = format!("{by} cancelled the run and accepted the node without verification{cordon}");
     run.end(Phase::Cancelled, Outcome::AcceptedUnproven.as_str(), why);
 }
 
-/// Takes our cordon and our mark off the node; true while there is something to take.
+/// Removes this run's cordon and owner annotation. Returns true while something is left to remove.
 pub(super) fn release_node(run: &mut Run<'_>, node: &Node, keep_cordon: bool) -> bool {
     if !run.owns_node(node) {
         return false;
@@ -121,27 +126,27 @@ pub(super) fn release_node(run: &mut Run<'_>, node: &Node, keep_cordon: bool) ->
     run.emit(if run.may_uncordon(node) && !keep_cordon {
         Effect::Uncordon { node: node_name, resource_version }
     } else {
-        // The annotation is ours and the cordon is not, or it is to stay.
+        // The run owns the annotation, but the cordon is foreign or must stay.
         Effect::DropOwner { node: node_name, resource_version }
     });
     run.requeue_in(FAST_POLL_SECONDS);
     true
 }
 
-/// After commit the node is gone or another one: there is nothing left to prove.
+/// After commit, a deleted or replaced node leaves nothing to verify.
 pub(super) fn back_out_for_missing_node(run: &mut Run<'_>) {
-    run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object is gone or another one");
+    run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object was deleted or replaced");
 }
 
-/// The node is on hold although it is proven.
+/// Enters Held if the verified node is on hold, or may be. Returns whether it did.
 pub(super) fn hold_if_node_on_hold(run: &mut Run<'_>, node: &Node, what: &str) -> bool {
     let why = match run.hold_on(node) {
         super::commands::Restriction::Free => return false,
         super::commands::Restriction::SetBy(by) => {
-            format!("{what}, and {by} holds the node until `maint release {}`", run.node_name())
+            format!("{what}, but {by} put the node on hold until `maint release {}`", run.node_name())
         }
         super::commands::Restriction::Unreadable(why) => {
-            format!("{what}, and nobody can tell whether it is held: {why}")
+            format!("{what}, but cannot determine whether the node is on hold: {why}")
         }
     };
     settle::note_cordon(run, node);

@@ -1,4 +1,5 @@
-//! API outages and failures of other nodes during a run: each is recorded, notified and part of the run's result.
+//! Records API outages and failures of other nodes during a run. Each causes a notification and appears in the run's
+//! result.
 
 use jiff::Timestamp;
 
@@ -11,7 +12,7 @@ use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
 use crate::gates::{nodes, predicts_api_outage};
 
-/// Incidents that one run records for outages, and as many for nodes.
+/// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;
 
 pub(super) fn record(run: &mut Run<'_>, phase: Phase) {
@@ -43,7 +44,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
         IncidentKind::NoLeader => "the Kubernetes API or maint itself was unavailable",
         _ => "the Kubernetes API was unreachable",
     };
-    let text = format!("{what} for {seconds} s from {started_at}");
+    let text = format!("{what} for {} from {started_at}", crate::text::duration(seconds));
     run.status.incidents.push(Incident {
         kind: kind.to_string(),
         node: String::new(),
@@ -106,8 +107,8 @@ fn notify(run: &mut Run<'_>, severity: &str, what: &str) {
     run.notify(MessageKind::Incident, severity, text);
 }
 
-/// The notification of a leader that loses the API during this run. It cannot be queued in the record, so it is sent
-/// directly. None if the outage was expected.
+/// The notification for a leader that loses the API during this run. It cannot be queued in the status, so it is sent
+/// directly. `None` if the outage was expected.
 #[must_use]
 pub fn api_lost(record: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
     record.status.as_ref().filter(|status| !expects_outage(status))?;

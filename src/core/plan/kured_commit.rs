@@ -1,5 +1,5 @@
-//! kured's lock names the node: that commits the run, whoever let it. And the lock goes again without a reboot: that
-//! commit is void.
+//! Commits the run when kured's lock names the node, with or without a grant. Voids that commit if the lock is released
+//! without a reboot.
 
 use super::before_commit::commit;
 use super::lock::{LOCK_HINT, LockNamesTarget};
@@ -7,13 +7,13 @@ use super::run::Run;
 use crate::api::{Outcome, Phase, Time, after};
 use crate::facts::Node;
 
-/// Grants of one run that kured may use up.
+/// Maximum number of grants that kured may use in one run.
 const MAX_GRANTS: i64 = 2;
-/// kured releases its lock about 0.2 s before it uncordons after a failed drain. Whole seconds are kept, so two of them
-/// are at least one.
+/// kured releases its lock about 0.2s before it uncordons after a failed drain. Status times are truncated to seconds,
+/// so waiting 2s guarantees at least 1s.
 const LOCK_GONE_SECONDS: i64 = 2;
 
-/// Before commit: kured's lock names the node, whoever let it. Nothing can be undone then.
+/// Commits the run if kured's lock names the node. Returns whether it did.
 pub(super) fn commit_if_locked(run: &mut Run<'_>) -> bool {
     let LockNamesTarget::Yes(created) = run.lock_names_target() else { return false };
     let granted = run.uses_kured() && (run.status.intent.is_some() || run.closing().is_some());
@@ -22,28 +22,31 @@ pub(super) fn commit_if_locked(run: &mut Run<'_>) -> bool {
         commit_grant(run, "kured took its lock");
         return true;
     }
-    run.warn("kured took its lock for the node unasked: it does not ask us, or somebody wrote the lock");
-    // Whatever the scope, a reboot is under way now.
+    run.warn(
+        "kured took its lock for the node without a grant: either it does not query maint, or another client \
+         wrote the lock",
+    );
+    // A reboot is now in progress, regardless of the scope.
     run.status.reboots = true;
     run.status.intent = None;
-    commit(run, "kured acts unasked");
+    commit(run, "kured is acting without a grant");
     true
 }
 
-/// The node booted anew while kured had a grant that was not closed: it may have used it while nobody looked.
+/// Commits the run if the node rebooted while kured's grant was not closed, because kured may have used it unobserved.
 pub(super) fn commit_if_rebooted(run: &mut Run<'_>, node: &Node) -> bool {
     let open =
         run.status.intent.is_some() || run.closing().is_some_and(|closing| closing.used || closing.taken_at.is_none());
-    // A node that goes down after kured lost the lock it had taken: somebody wiped it, and kured went on.
+    // If the node goes down after kured lost its lock, the lock was cleared and kured continued.
     let goes_down = run.closing().is_some_and(|closing| closing.used) && !Run::is_ready(node);
     if run.uses_kured() && goes_down {
-        commit_grant(run, "the node goes down although kured's lock is gone");
+        commit_grant(run, "the node went down although kured's lock is gone");
         return true;
     }
     if !run.uses_kured() || !open || !run.has_new_boot(node) {
         return false;
     }
-    commit_grant(run, "the node booted while kured had the grant");
+    commit_grant(run, "the node rebooted while kured had the grant");
     true
 }
 
@@ -56,8 +59,7 @@ fn commit_grant(run: &mut Run<'_>, why: &str) {
     commit(run, why);
 }
 
-/// Returning, committed by kured's lock: the lock went although the boot is the same, so that nothing was rebooted.
-/// True if that decided something.
+/// Returning: voids the commit if kured's lock is gone and the boot ID is unchanged. Returns whether it did.
 pub(super) fn void_if_lock_gone(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(kured) = run.status.kured.clone().filter(|kured| kured.seen_lock.is_some()) else { return false };
     if run.has_new_boot(node) {
@@ -69,11 +71,11 @@ pub(super) fn void_if_lock_gone(run: &mut Run<'_>, node: &Node) -> bool {
             kured.lock_gone_since = None;
             if kured.seen_lock.as_ref() != Some(&created) {
                 kured.seen_lock = Some(created);
-                run.note("kured took its lock anew");
+                run.note("kured took its lock again");
             }
             return false;
         }
-        // Nobody knows, or kured is not there to say anything: the deadline decides.
+        // The lock is unreadable or kured is not installed, so wait for the deadline.
         LockNamesTarget::Unknown(_) | LockNamesTarget::NoLock => return false,
         LockNamesTarget::No => {}
     }
@@ -82,7 +84,7 @@ pub(super) fn void_if_lock_gone(run: &mut Run<'_>, node: &Node) -> bool {
         run.requeue_in(1);
         return false;
     };
-    // A node that is going down says nothing: somebody may have wiped the lock.
+    // A node that is not Ready may be rebooting after another client cleared the lock.
     if run.input.now < after(since, LOCK_GONE_SECONDS) || !Run::is_ready(node) {
         run.requeue_in(1);
         return false;
@@ -91,7 +93,7 @@ pub(super) fn void_if_lock_gone(run: &mut Run<'_>, node: &Node) -> bool {
     true
 }
 
-/// The commit is void: kured acquired its lock and gave it up without a reboot.
+/// Voids the commit after kured released its lock without a reboot.
 fn void_commit(run: &mut Run<'_>, node: &Node, grants: i64) {
     run.status.committed_at = None;
     run.status.intent = None;
@@ -101,29 +103,30 @@ fn void_commit(run: &mut Run<'_>, node: &Node, grants: i64) {
     if grants > 0 {
         run.start_closing(true);
     }
-    let logs = "kured's log on the node says why";
+    let logs = "see kured's log on the node for the cause";
     if !node.unschedulable {
-        let why = format!("kured's drain failed: it gave its lock up and uncordoned the node; {logs}");
+        let why = format!("kured's drain failed: it released its lock and uncordoned the node; {logs}");
         return run.back_out(Outcome::KuredDrainFailed, Phase::Failed, why);
     }
     if grants == 0 || grants >= MAX_GRANTS {
         let times = if grants > 1 { " for the second time" } else { "" };
-        let why = format!("kured gave its lock up{times} without a reboot; {logs}");
+        let why = format!("kured released its lock{times} without a reboot; {logs}");
         return run.back_out(Outcome::KuredDrainFailed, Phase::Failed, why);
     }
     run.enter(
         Phase::Acting,
-        "kured gave its lock up without a reboot, and the node is still cordoned: it restarted, or its reboot command failed; one more grant",
+        "kured released its lock without a reboot and the node is still cordoned: kured restarted or its reboot \
+         command failed; allowing one more grant",
     );
 }
 
-/// Before the start: kured's lock names the node already.
+/// Pending: why the run must wait if kured's lock already names the node.
 pub(super) fn existing_lock_reason(run: &Run<'_>) -> Option<String> {
     match run.lock_names_target() {
         LockNamesTarget::Yes(_) => Some(format!(
-            "kured's lock names the node already: kured is at work on it, or left the lock behind ({LOCK_HINT})"
+            "kured's lock already names the node: kured is rebooting it or left a stale lock ({LOCK_HINT})"
         )),
-        // Gates speak of what cannot be read.
+        // The gates report unreadable data.
         LockNamesTarget::No | LockNamesTarget::NoLock | LockNamesTarget::Unknown(_) => None,
     }
 }

@@ -1,6 +1,6 @@
-//! kured's lock as a run sees it: whom it names, and our own entries in it.
+//! Reads kured's lock and manages the run's entries in it.
 //!
-//! Where several DaemonSets run kured (pools of nodes), all their locks are meant: any of them may let a node go down.
+//! If several DaemonSets run kured (node pools), all their locks count, because any of them can allow a reboot.
 
 use super::Effect;
 use super::effect::{LockChange, SetLock};
@@ -11,8 +11,8 @@ use crate::kured::{LockLocation, LockLocations, find_locks, hold};
 use crate::mutant;
 
 /// Command that shows who holds kured's lock.
-pub(super) const LOCK_HINT: &str = "look: maint lock show";
-/// Stands behind the message of a record that is over and still has something in the cluster.
+pub(super) const LOCK_HINT: &str = "see: maint lock show";
+/// Separates the message of a finished run from the description of its pending cleanup.
 const CLEANUP_SEPARATOR: &str = "; still: ";
 
 /// Whether kured's lock names the target.
@@ -22,29 +22,29 @@ pub(super) enum LockNamesTarget {
     NoLock,
     /// It does not.
     No,
-    /// It does, expired or not; `created` of the entry, if it has one.
+    /// It does, even if expired. Contains the entry's `created` value, if any.
     Yes(String),
-    /// It could not be read or understood.
+    /// The lock is unreadable or malformed.
     Unknown(String),
 }
 
-/// Our own entries in kured's lock.
+/// The state of this run's entries in kured's lock.
 pub(super) struct LockHold {
-    /// No kured can take the lock, thanks to us.
+    /// The run holds the lock, so kured cannot take it.
     pub(super) held: bool,
-    /// What would make it so, as far as it can be done now.
+    /// The effects that take the locks that are currently free.
     pub(super) take: Vec<Effect>,
-    /// Why it cannot be done now.
+    /// Why a lock cannot be taken now.
     pub(super) blocker: Option<String>,
 }
 
 impl Run<'_> {
-    /// kured's locks, as fresh as a decision needs.
+    /// kured's locks. Stale DaemonSets count as unreadable.
     pub(super) fn locks(&self) -> LockLocations {
         let daemon_sets = &self.input.facts.daemon_sets;
         let known = matches!(daemon_sets, Observation::Known { .. });
         if known && self.current(daemon_sets, <DaemonSet as crate::facts::Source>::SPEC.max_age_seconds).is_none() {
-            return LockLocations::Unreadable("the DaemonSets were read too long ago".to_owned());
+            return LockLocations::Unreadable("the DaemonSet data is stale".to_owned());
         }
         find_locks(self.input.facts)
     }
@@ -71,11 +71,11 @@ impl Run<'_> {
         unknown.map_or(LockNamesTarget::No, LockNamesTarget::Unknown)
     }
 
-    /// Our entries in kured's lock.
+    /// The state of this run's entries in kured's lock.
     pub(super) fn lock_hold(&self) -> LockHold {
         let mut lock_hold = LockHold { held: true, take: Vec::new(), blocker: None };
         match self.locks() {
-            // Nobody can take what is not there.
+            // Without kured there is no lock to take.
             LockLocations::NotInstalled => {}
             LockLocations::Unreadable(why) => {
                 lock_hold.held = false;
@@ -100,10 +100,10 @@ impl Run<'_> {
         lock_hold
     }
 
-    /// With another action than kured: whether no kured can act meanwhile. What can be done about it is asked for.
+    /// Ensures that kured cannot act during a run with another action. Requests the lock if needed.
     ///
     /// # Errors
-    /// Why it is not so yet.
+    /// Why the lock is not held yet.
     pub(super) fn hold_lock(&mut self) -> Result<(), String> {
         if self.uses_kured() {
             return Ok(());
@@ -114,14 +114,14 @@ impl Run<'_> {
             return Ok(());
         }
         let why = lock_hold.blocker.map_or_else(
-            || "kured's lock is being taken".to_owned(),
-            |why| format!("kured's lock cannot be taken: {why} ({LOCK_HINT})"),
+            || "taking kured's lock".to_owned(),
+            |why| format!("cannot take kured's lock: {why} ({LOCK_HINT})"),
         );
         self.effects.extend(lock_hold.take);
         Err(why)
     }
 
-    /// Notes once that we hold the lock, and warns once if it went.
+    /// Records when the run first holds the lock, and warns once if it loses it.
     fn note_hold(&mut self, lock_hold: &LockHold) {
         let installed = !matches!(self.locks(), LockLocations::NotInstalled);
         let before = self.status.kured.as_ref().is_some_and(|kured| kured.held_since.is_some());
@@ -129,27 +129,25 @@ impl Run<'_> {
             let now = Time::from(self.input.now);
             self.kured_mut().held_since = Some(now);
         } else if !lock_hold.take.is_empty() && !before {
-            // Written before it is taken, so that whoever comes after a crash looks for it.
+            // Persist this before taking the lock, so that the next leader checks the lock after a crash.
             self.kured_mut();
         }
         if !lock_hold.held && before {
             self.warn(match &lock_hold.blocker {
-                None => "our hold of kured's lock went while the run was in flight; it is taken again".to_owned(),
+                None => "maint lost kured's lock during the run and is taking it again".to_owned(),
                 Some(why) => {
-                    format!(
-                        "our hold of kured's lock went while the run was in flight, and cannot be taken again: {why}"
-                    )
+                    format!("maint lost kured's lock during the run and cannot take it again: {why}")
                 }
             });
         }
     }
 
-    /// After commit: our hold is taken again if it went, and kured's entry for the node says that it was cordoned
-    /// before, so that kured leaves the uncordon to us. Neither holds the run up, and a halt holds up neither: both
-    /// only keep things as they are.
+    /// After commit: takes the lock again if it was lost, or marks the node as previously cordoned in kured's entry so
+    /// that kured leaves the uncordon to maint. Both only preserve the current state, so they neither block the run nor
+    /// wait for a halt.
     pub(super) fn keep_lock(&mut self, node: &Node) {
         let phase = self.input.record.phase();
-        // In a new phase it is the next look's business, which comes at once.
+        // After a phase change, leave this to the next step, which follows immediately.
         if !phase.is_committed() || self.status.phase != phase {
             return;
         }
@@ -167,7 +165,7 @@ impl Run<'_> {
 
     fn keep_cordon(&mut self, node: &Node, phase: Phase) {
         let cordoned = self.owns_cordon(node) || (self.was_unschedulable() && node.unschedulable);
-        // A cordon that kured itself set is kured's to take off.
+        // kured removes a cordon that it set itself.
         if !cordoned || phase == Phase::Settling {
             return;
         }
@@ -180,10 +178,10 @@ impl Run<'_> {
         }
     }
 
-    /// Asks for our entries to be taken out of kured's lock.
+    /// Requests the removal of this run's entries from kured's lock.
     ///
     /// # Errors
-    /// Why it cannot be known whether some are in it.
+    /// If it is unknown whether the lock has such entries.
     pub(super) fn release_lock(&mut self) -> Result<Released, String> {
         let found = match self.locks() {
             LockLocations::NotInstalled => return Ok(Released::Nothing),
@@ -204,10 +202,10 @@ impl Run<'_> {
         Ok(released)
     }
 
-    /// The last act of a run: true once nothing of ours is in kured's lock.
+    /// Releases the lock at the end of a run. Returns true once the run has no entries in it.
     pub(super) fn finish_lock_release(&mut self) -> bool {
         mutant!(KeepsLock => return true);
-        // A record that never came near a lock has nothing in it.
+        // This run never touched a lock.
         if self.status.kured.is_none() {
             return true;
         }
@@ -224,23 +222,23 @@ impl Run<'_> {
             }
             Ok(Released::Requested) => {
                 self.effects.truncate(effects);
-                "kured's lock stays ours until unhalt".to_owned()
+                "maint holds kured's lock until unhalt".to_owned()
             }
-            Err(why) => format!("whether kured's lock is ours is not known: {why}"),
+            Err(why) => format!("cannot determine whether maint holds kured's lock: {why}"),
         };
         self.set_pending_cleanup(&pending);
         self.requeue_in(POLL_SECONDS);
         false
     }
 
-    /// Says behind the message what is left; nothing once nothing is.
+    /// Appends the pending cleanup to the status message. An empty `what` removes it.
     pub(super) fn set_pending_cleanup(&mut self, what: &str) {
         let why = self.status.message.split(CLEANUP_SEPARATOR).next().unwrap_or_default().to_owned();
         self.status.message = if what.is_empty() { why } else { format!("{why}{CLEANUP_SEPARATOR}{what}") };
     }
 }
 
-/// Whether nobody can act any more on a grant that was withdrawn; until then the lock stays ours.
+/// Whether kured can no longer act on a withdrawn grant. Until then, the run holds the lock.
 pub(super) fn may_end(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
     mutant!(NeverCloses => return true);
@@ -254,23 +252,23 @@ pub(super) fn may_end(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     run.effects.extend(lock_hold.take);
     let until = run.until_spent();
     let what = match lock_hold.blocker {
-        None => format!("kured's lock stays ours {until}"),
+        None => format!("maint holds kured's lock {until}"),
         Some(why) => {
-            format!("kured's lock cannot be taken to close the grant: {why} ({LOCK_HINT}); it waits {until}")
+            format!("cannot take kured's lock to close the grant: {why} ({LOCK_HINT}); waiting {until}")
         }
     };
     run.set_pending_cleanup(&what);
-    run.notify_if_closing_is_slow(MessageKind::BackedOut, "warning", &format!("no other node can start, {what}"));
+    run.notify_if_closing_is_slow(MessageKind::BackedOut, "warning", &format!("no other run can start: {what}"));
     run.requeue_in(POLL_SECONDS);
     false
 }
 
-/// What came of giving the lock back.
+/// The result of releasing the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Released {
-    /// None of its entries is ours.
+    /// The lock has no entries of this run.
     Nothing,
-    /// The change is asked for.
+    /// The change was requested.
     Requested,
 }
 

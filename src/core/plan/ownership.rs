@@ -1,22 +1,23 @@
-//! Whose cordon is it?
+//! Determines who owns a node's cordon and whether its boot is verified.
 
 use crate::api::{Document, VerifiedBoot, names};
 use crate::facts::Node;
 
-/// The cordon is ours: the annotation names the record *and* our field manager owns `spec.unschedulable`. Somebody
-/// who uncordons and cordons again takes the field over; the annotation alone would not show it.
+/// Whether the run owns the cordon: the annotation names the Maintenance *and* maint's field manager owns
+/// `spec.unschedulable`. A client that uncordons and cordons again takes over the field, which the annotation alone
+/// does not show.
 pub(super) fn owns_cordon(node: &Node, maintenance_uid: &str) -> bool {
     node.unschedulable
         && node.owner().is_some_and(|owner| owner.maintenance == maintenance_uid)
         && node.unschedulable_manager.as_deref() == Some(names::FIELD_MANAGER)
 }
 
-/// The annotation names the record, whoever set the cordon.
+/// Whether the owner annotation names the Maintenance, regardless of who set the cordon.
 pub(super) fn owns_node(node: &Node, maintenance_uid: &str) -> bool {
     node.owner().is_some_and(|owner| owner.maintenance == maintenance_uid)
 }
 
-/// The present boot was found good.
+/// Whether the node's current boot is verified.
 pub(crate) fn is_verified(node: &Node) -> bool {
     node.metadata
         .annotations

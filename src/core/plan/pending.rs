@@ -1,4 +1,4 @@
-//! Pending: a wish. Nothing of ours is in the cluster yet.
+//! The Pending phase: a request that has not changed the cluster yet.
 
 use jiff::SignedDuration;
 
@@ -13,22 +13,22 @@ use crate::facts::Node;
 use crate::gates;
 use crate::windows::{self, WindowState};
 
-/// How the message of a wish that gates hold up begins.
+/// Prefix of the status message of a blocked request.
 const WAITS: &str = "waits: ";
-/// How often an unattended wish is judged while no window is open, in seconds.
+/// Seconds between evaluations of an unattended request while no window is open.
 const CLOSED_WINDOW_POLL_SECONDS: i64 = 600;
-/// How often an unattended wish that gates stop is judged while a window is open, in seconds: each look asks every gate,
-/// the matrix among them, and most of what stops a wish heals in minutes. What a person waits for is judged oftener.
+/// Seconds between evaluations of a blocked unattended request while a window is open. Each evaluation runs all gates,
+/// including the matrix, and most blocks take minutes to resolve. Manual requests are evaluated more often.
 const OPEN_WINDOW_POLL_SECONDS: i64 = 30;
 
 pub(super) fn step(run: &mut Run<'_>) {
     if run.status.step_started_at.is_none() {
         run.status.step_started_at = Some(Time::from(run.input.now));
         run.status.phase = Phase::Pending.into();
-        run.note("wished");
+        run.note("requested");
     }
     if run.is_deleted() {
-        run.end(Phase::Cancelled, Outcome::RecordDeleted.as_str(), "the record was deleted before it started");
+        run.end(Phase::Cancelled, Outcome::RecordDeleted.as_str(), "the Maintenance was deleted before it started");
         return;
     }
     if let Some(command) = &run.input.record.spec.cancel {
@@ -37,7 +37,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         return;
     }
     if let Some(newer) = &run.input.record.spec.superseded_by {
-        let why = format!("{newer} takes its place");
+        let why = format!("superseded by {newer}");
         run.end(Phase::Cancelled, Outcome::Superseded.as_str(), why);
         return;
     }
@@ -59,10 +59,10 @@ pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
         Target::Found(node) => node,
         Target::Gone => {
-            let why = format!("there is no node {}", run.node_name());
+            let why = format!("node {} not found", run.node_name());
             return run.end(Phase::Failed, Outcome::NodeReplaced.as_str(), why);
         }
-        Target::Unknown => return wait_or_time_out(run, "the nodes could not be read"),
+        Target::Unknown => return wait_or_time_out(run, "cannot read the nodes"),
     };
     if let Some(why) = grant::withdrawal_reason(run, node) {
         return run.end(Phase::Cancelled, Outcome::WishWithdrawn.as_str(), why);
@@ -71,13 +71,13 @@ pub(super) fn step(run: &mut Run<'_>) {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why);
     }
     if node.boot_id.is_empty() {
-        return wait_or_time_out(run, "the node reports no boot ID, so that no reboot could be proven");
+        return wait_or_time_out(run, "the node reports no boot ID, so a reboot cannot be verified");
     }
     let findings = run.findings(Moment::Start);
     let changed = run.store_findings(&findings);
     if let Some(worst) = Run::worst(&findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
-        // A sentence with an age in it would be another one at every look, and each would be a write.
+        // A message that contains an age would change on every poll and cause a write each time.
         if changed || !run.status.message.starts_with(WAITS) {
             run.status.message = format!("{WAITS}{}", first_clause(&why));
         }
@@ -107,19 +107,20 @@ pub(super) fn step(run: &mut Run<'_>) {
     start(run, node, &findings);
 }
 
-/// Our own pod is on the target: another replica shall lead, once nothing else is in flight.
+/// The leader's pod is on the target. Hands over to another replica once no other run is in flight.
 fn hand_over(run: &mut Run<'_>) {
     let busy = placement::others_in_flight(run);
-    let what = if busy { "another run is over, and then another replica leads" } else { "another replica leads" };
-    run.status.message = format!("{WAITS}the leader's pod runs on {}, until {what}", run.node_name());
+    let what = if busy { "after the run in flight ends" } else { "now" };
+    run.status.message =
+        format!("{WAITS}the leader's pod runs on {}; handing over to another replica {what}", run.node_name());
     wait_or_time_out(run, "the leader's pod runs on the node, and no other replica has taken over");
     run.hand_over = !busy && phase_is_pending(run);
 }
 
-/// Who could lead leaves the Lease to others until the run on its own node is over.
+/// Every other replica declines the Lease until the run on its own node ends.
 fn wait_for_other_replica(run: &mut Run<'_>) {
     run.status.message = format!(
-        "{WAITS}the leader's pod runs on {}, until the run on the node of the replica that could lead is over",
+        "{WAITS}the leader's pod runs on {}; another replica can take over after the run on its own node ends",
         run.node_name()
     );
     wait_or_time_out(run, "the leader's pod runs on the node, and every other replica had a run on its own node");
@@ -140,19 +141,18 @@ fn validate_action(run: &Run<'_>, action: Action, scope: &Scope) -> Result<(), S
             Err("action `pod` is not enabled: set [action.pod] enabled = true and an image".to_owned())
         }
         Action::Pod if pod.image.is_empty() => Err("action `pod` has no image: set [action.pod] image".to_owned()),
-        Action::Kured if !scope.reboots => Err(format!(
-            "kured does nothing but reboot, and scope {} wants no reboot: choose another action",
-            scope.name
-        )),
+        Action::Kured if !scope.reboots => {
+            Err(format!("kured can only reboot, and scope {} does not reboot: choose another action", scope.name))
+        }
         Action::Pod | Action::External | Action::Kured => Ok(()),
     }
 }
 
-/// What the configuration says now holds to the end of this run.
+/// Copies the strategy and timeouts into the status, so that configuration changes do not affect this run.
 fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
     let settings = run.settings();
     let chosen = run.input.record.spec.strategy.as_ref().map(Lenient::get).transpose()?;
-    // A person may choose more than the scope, never less.
+    // The operator may upgrade the scope's strategy to a drain, but never downgrade it.
     let strategy = if chosen == Some(Strategy::Drain) { Strategy::Drain } else { scope.strategy };
     run.status.strategy = strategy.into();
     run.status.reboots = scope.reboots;
@@ -166,16 +166,17 @@ fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
     Ok(())
 }
 
-/// Nobody's node goes down hours after he gave up: a manual wish ends with its first blocking finding.
+/// Schedules the next evaluation of a blocked request. A manual request is cancelled after the start timeout, so that
+/// its node does not reboot hours after the operator stopped waiting.
 fn wait_or_time_out(run: &mut Run<'_>, why: &str) {
     let spec = &run.input.record.spec;
     let limit = spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds);
-    // A beginning that cannot be read is long ago.
+    // An unparsable start time counts as timed out.
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
     let late = started.is_none_or(|started| run.input.now >= after(started, limit));
     match run.trigger() {
         Trigger::Manual if late => {
-            let text = format!("could not start within {limit} s: {why}");
+            let text = format!("could not start within {}: {why}", crate::text::duration(limit));
             run.end(Phase::Cancelled, Outcome::StartTimeout.as_str(), text);
         }
         Trigger::Manual => run.requeue_in(POLL_SECONDS),
@@ -183,7 +184,7 @@ fn wait_or_time_out(run: &mut Run<'_>, why: &str) {
     }
 }
 
-/// The window that an unattended run begins in. None for a person's, and where somebody waived the window.
+/// The window in which an unattended run starts. `None` for a manual run or an overridden window.
 fn start_window(run: &Run<'_>) -> Option<WindowRecord> {
     if run.trigger() == Trigger::Manual {
         return None;
@@ -199,9 +200,9 @@ fn windows_now(run: &Run<'_>) -> WindowState {
     windows::state(&settings.windows, SignedDuration::from_secs(settings.expected_duration_seconds), run.input.now)
 }
 
-/// A wish that gates stop need not be judged every few seconds, and outside the windows only when one opens.
+/// Polls a blocked request slowly. Outside a window, also wakes when the next one opens.
 fn schedule_by_window(run: &mut Run<'_>) {
-    // Set, since a wish is otherwise looked at as often as a run.
+    // Assign directly, because the default poll interval is shorter.
     run.wake_at = match windows_now(run) {
         WindowState::Open(_) => after(run.input.now, OPEN_WINDOW_POLL_SECONDS),
         WindowState::Closed(closed) => {
@@ -217,7 +218,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         boot_id_before: node.boot_id.clone(),
         addresses_before: node.addresses(),
         kernel_before: node.kernel_version.clone(),
-        // The field alone: the taint follows it. What bears our mark and our name is ours already.
+        // Use the field only, because the taint lags behind it. This run's own cordon does not count.
         was_unschedulable: node.unschedulable && !run.owns_cordon(node),
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
         static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
@@ -230,22 +231,23 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         run.status.matrix = Some(MatrixRecord { before, broken, ..MatrixRecord::default() });
     }
     for gate_override in &run.input.record.spec.overrides {
-        run.warn(format!("gate {} waived by {}: {}", gate_override.gate, gate_override.by, gate_override.reason));
+        run.warn(format!("gate {} overridden by {}: {}", gate_override.gate, gate_override.by, gate_override.reason));
     }
     let why = format!(
-        "gates agree; {} for scope {} by action {}",
+        "gates passed; strategy {}, scope {}, action {}",
         run.strategy(),
         run.input.record.spec.scope,
         run.input.record.spec.action
     );
     run.enter(Phase::Cordoning, why);
     let spec = &run.input.record.spec;
-    let by = if spec.requested_by.is_empty() { String::new() } else { format!(", asked by {}", spec.requested_by) };
+    let by = if spec.requested_by.is_empty() { String::new() } else { format!(", requested by {}", spec.requested_by) };
     let reason = spec.reason.trim_end_matches('.');
     let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
     let (node, scope, strategy) = (run.node_name(), &spec.scope, run.strategy());
     let text = format!(
-        "{node} is being maintained ({scope}, {strategy}){by}{reason}. To keep it out of use afterwards: maint hold {node}"
+        "{node} is being maintained ({scope}, {strategy}){by}{reason}. To keep it cordoned afterwards: maint \
+         hold {node}"
     );
     run.notify(MessageKind::Started, "info", text);
     run.requeue_in(FAST_POLL_SECONDS);

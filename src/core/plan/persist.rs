@@ -1,22 +1,22 @@
-//! What a record keeps of findings, of DNS and of the matrix.
+//! Converts findings, DNS statistics and the matrix to and from their form in the status.
 
 use super::run::Run;
 use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord, RemediationRecord};
 use crate::api::{Evidence, Finding, Remediation, Status, Time};
 use crate::matrix::CellVerdict;
 
-/// Pairs of the matrix kept.
+/// Maximum number of failed paths in the status.
 const MAX_PATHS: usize = 8;
 
 impl Run<'_> {
-    /// Takes the figures of DNS while the run is in flight: they are part of the proof.
+    /// Stores the DNS statistics while the run is in flight. They are part of its result.
     pub(super) fn store_dns(&mut self) {
         if let Some(dns) = self.input.dns.filter(|_| self.input.record.phase().is_in_flight()) {
             self.status.dns = Some(dns.clone());
         }
     }
 
-    /// That time went by is worth no write: seconds are written with a change of the number, or with something else.
+    /// Avoids a write when only the DNS timers advanced. They are written with the next other change.
     pub(super) fn skip_idle_dns_write(&mut self) {
         let Some(written) = &self.input.record.status else { return };
         let counters = |dns: &DnsRecord| (dns.changes, dns.min_ready);
@@ -26,7 +26,7 @@ impl Run<'_> {
         }
     }
 
-    /// `9/9`, and the pairs that are not green.
+    /// The matrix summary, such as `9/9`, and the paths that did not pass.
     pub(super) fn matrix_line(&self) -> Option<(String, Vec<String>)> {
         let matrix = self.input.facts.matrix.known()?;
         let broken = matrix
@@ -58,7 +58,7 @@ pub fn record_of(finding: &Finding) -> FindingRecord {
     }
 }
 
-/// A kept finding, as the gates compare it; one with a word that this version does not know compares with nothing.
+/// Parses a persisted finding. Returns `None` if it has a value that this version does not know.
 pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
     Some(Finding {
         gate: record.gate.parse().ok()?,
@@ -76,7 +76,7 @@ pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
     })
 }
 
-/// The findings that are not fine, as a record keeps them.
+/// The findings that did not pass, in their persisted form.
 pub(super) fn records_of(findings: &[Finding]) -> Vec<FindingRecord> {
     findings
         .iter()

@@ -1,8 +1,8 @@
-//! Our own pod on the target: a leader never drains the node that it runs on. It hands over, or the run does not start.
+//! Leader placement. A leader never drains its own node: it hands over to another replica, or the run does not start.
 //!
-//! Before commit a leader that took an expired Lease and finds itself on the target only puts back. After commit the
-//! node goes down under it anyway: whoever leads goes on to prove it. With `[run] allow_self` the only replica may
-//! start; its pod is evicted last, and the run goes on where it runs again.
+//! A leader that takes over an expired Lease while on the target rolls the run back before commit, and continues it
+//! after commit. With `[run] allow_self`, a single replica may start the run. Its pod is evicted last, and the run
+//! continues once the pod runs again.
 
 use jiff::Timestamp;
 
@@ -12,39 +12,39 @@ use crate::api::record::Maintenance;
 use crate::facts::{Item, Maintenance as Record, Pod, Source};
 use crate::mutant;
 
-/// Where our own pod runs.
+/// Where the leader's pod runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaderPlacement {
     /// The node.
     pub node: String,
-    /// Until then this leader does not hand over: it got the Lease back because nobody took it.
+    /// The leader does not hand over before this time. It is set when no other replica took the released Lease.
     pub hand_over_from: Timestamp,
 }
 
-/// How our own pod stands to a run.
+/// The position of the leader's pod relative to a run's target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum LeaderPosition {
-    /// On another node, or nobody knows where.
+    /// On another node, or unknown.
     Elsewhere,
     /// On the target, and another replica is Ready on another node.
     HandsOver,
-    /// On the target, and whoever else is Ready leaves the Lease to others, for a run on its own node.
+    /// On the target, and every other Ready replica declines the Lease because of a run on its own node.
     Waits,
-    /// On the target, nobody else is there, and that is allowed.
+    /// On the target with no other replica, which `allow_self` permits.
     Alone,
-    /// On the target, and nothing can be done about it.
+    /// On the target, and no hand-over is possible.
     Stuck,
 }
 
 impl Run<'_> {
-    /// How our own pod stands to this run. Which pods there are is known while it is Pending only.
+    /// The leader's position relative to this run. maint's own pods are read only in Pending.
     pub(super) fn leader_position(&self) -> LeaderPosition {
         mutant!(DrainsItsOwnNode => return LeaderPosition::Elsewhere);
         let Some(placement) = self.input.placement.filter(|placement| placement.node == self.node_name()) else {
             return LeaderPosition::Elsewhere;
         };
         let Some(pods) = self.current(&self.input.facts.own_pods, Pod::OWN.max_age_seconds) else {
-            // Whether somebody could take over is not known.
+            // It is unknown whether another replica could take over.
             return LeaderPosition::Stuck;
         };
         let namespace = &self.input.settings.namespace;
@@ -64,13 +64,13 @@ impl Run<'_> {
         }
     }
 
-    /// Whether a replica on that node takes a Lease that is given up, as far as is known.
+    /// Whether a replica on `node` is known to take a released Lease.
     fn would_lead(&self, node: &str) -> bool {
         let records = self.current(&self.input.facts.maintenances, Record::SPEC.max_age_seconds);
         records.is_some_and(|records| {
             records.iter().all(|item| match item {
                 Item::Good(record) => {
-                    // A phase that this version does not know is taken for one that is at work.
+                    // A phase that this version does not know counts as in flight.
                     let phase = record.phase.get().unwrap_or(Phase::Held);
                     record.node_name != node || !prevents_leading(phase, record.blocked)
                 }
@@ -79,7 +79,7 @@ impl Run<'_> {
         })
     }
 
-    /// Before commit: we lead a run on the node that we run on, and nobody allowed that.
+    /// Before commit: whether the leader runs on the target without `allow_self`.
     pub(super) fn must_back_out_of_own_node(&self) -> bool {
         mutant!(DrainsItsOwnNode => return false);
         !self.settings().allow_self && self.input.placement.is_some_and(|placement| placement.node == self.node_name())
@@ -97,8 +97,9 @@ pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
     })
 }
 
-/// Whether a replica on this node leaves a released Lease to others: a run on its own node could start, or is at work.
-/// Not for one that gates stop: two such would leave the Lease to each other, and none of their nodes would be done.
+/// Whether a replica on `node` declines a released Lease because a run on that node is in flight or could start. A
+/// blocked request does not count: two such replicas would pass the Lease back and forth, and neither node would be
+/// maintained.
 #[must_use]
 pub fn declines_lease(records: &[Maintenance], node: &str) -> bool {
     records.iter().any(|record| {

@@ -1,7 +1,7 @@
-//! The check before the cordon: a harmless twin of the action's pod runs on the target.
+//! The preflight check: before the cordon, a harmless copy of the action's pod runs on the target.
 //!
-//! Only a real pod shows that the namespace exists, RBAC and admission allow it, the image can be pulled and the path or
-//! command is there. The finished pod is the evidence, so it stays until the run ends.
+//! Only a real pod shows that the namespace exists, RBAC and admission allow it, the image can be pulled and the path
+//! or command exists. The finished pod is the evidence, so it stays until the run ends.
 
 use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
@@ -26,7 +26,7 @@ fn needed(run: &Run<'_>) -> Option<Preflight> {
 
 /// Whether the node may be cordoned. Otherwise the check is running, or the run backs out.
 pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
-    // A node that is not Ready may be unable to start a pod yet. The operator has waived that.
+    // A node that is not Ready may be unable to start a pod. The operator has overridden that gate.
     let Some(of) = needed(run).filter(|_| Run::is_ready(node)) else { return true };
     let name = pod_name(run);
     if failure::back_out_on_failure(run, &name, "the preflight check of the action failed before the cordon") {

@@ -1,4 +1,4 @@
-//! What must be read before the next step of a run.
+//! Determines which sources must be read before the next step of a run.
 
 use std::collections::BTreeSet;
 
@@ -8,16 +8,16 @@ use crate::config::Settings;
 use crate::drain::DrainTriggers;
 use crate::gates;
 
-/// What the next step needs to know.
+/// The facts that the next step needs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RequiredFacts {
-    /// Sources.
+    /// The sources to read.
     pub sources: BTreeSet<SourceId>,
     /// The node whose pods are listed, and whose row and column of the matrix matter.
     pub node: String,
 }
 
-/// The moment whose gates a phase asks, if any.
+/// The moment whose gates a phase evaluates, if any.
 pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
     match phase {
         Phase::Pending => Some(Moment::Start),
@@ -29,9 +29,9 @@ pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
     }
 }
 
-/// What must be read anew before who goes next is chosen once more, on facts that are a few seconds old for the rest:
-/// the pods, their budgets, the StatefulSets whose pods go one at a time, whether somebody said halt, and of the nodes
-/// this one alone, where a person may have taken the cordon off.
+/// The sources of a partial refresh before the next evictions. It covers the pods, their budgets, StatefulSets that are
+/// evicted one pod at a time, the halt, and the target node, which may have been uncordoned. Other facts may be a few
+/// seconds old.
 #[must_use]
 pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> RequiredFacts {
     let mut sources =
@@ -42,43 +42,43 @@ pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> Req
     RequiredFacts { sources, node: record.spec.node_name.clone() }
 }
 
-/// What must be read before [`super::step`] is called for this record, whose drain waits for what the last step said.
+/// The sources to read before calling [`super::step`]. `awaits` comes from the previous step.
 #[must_use]
 pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
     let phase = record.phase();
     let mut sources = moment_of(phase).map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
-    // Who is cordoned, who booted anew, who said halt: asked in every phase.
+    // Every phase checks cordons, boot IDs and the halt.
     sources.extend([SourceId::Nodes, SourceId::ConfigMaps]);
     if phase == Phase::Pending {
-        // Whether another replica could lead, should our own pod be on the node.
+        // Shows whether another replica could lead if the leader's pod is on the target.
         sources.insert(SourceId::OwnPods);
     }
     let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
     if phase.is_terminal() {
         sources.insert(SourceId::ActionPods);
         if kured.is_some() {
-            // Whether its lock is still ours.
+            // Shows whether the run still holds kured's lock.
             sources.insert(SourceId::DaemonSets);
         }
     }
     if phase.is_in_flight() {
-        // Whom kured's lock names is asked in every phase.
+        // Every phase checks kured's lock.
         sources.extend([SourceId::ActionPods, SourceId::DaemonSets]);
-        // How many answer DNS is counted in every phase.
+        // Every phase counts the ready DNS endpoints.
         sources.extend(gates::DNS_READS);
     }
     if matches!(phase, Phase::Cordoning | Phase::Draining | Phase::Acting) {
         sources.extend([SourceId::TargetPods, SourceId::VolumeAttachments]);
     }
     if phase == Phase::Draining {
-        // Budgets are asked before a pod is; the pods of a StatefulSet go one at a time.
+        // Budgets are checked before an eviction, and StatefulSet pods are evicted one at a time.
         sources.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets]);
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {
-            // What has no node says why the next one does not go.
+            // An unscheduled replacement explains why the next eviction is blocked.
             sources.insert(SourceId::UnscheduledPods);
         }
         if record.status.as_ref().is_none_or(|status| status.drain.is_none()) {
-            // What is without a replica meanwhile is said once.
+            // Needed once, to report the workloads that will have no replica.
             sources.insert(SourceId::ReplicaSets);
         }
     }
@@ -89,7 +89,7 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
     let by_kured = record.spec.action == Action::Kured;
     let closing = kured.is_some_and(|kured| kured.closing.is_some());
     if closing || (by_kured && matches!(phase, Phase::Pending | Phase::Returning | Phase::BackingOut)) {
-        // kured's own pod there: a new process has forgotten what it was granted.
+        // Shows whether kured was restarted, which invalidates its grant.
         sources.insert(SourceId::TargetPods);
     }
     let unsettled = record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled.as_str());
@@ -107,11 +107,11 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
         sources.extend(gates::recovery::READS);
     }
     if matches!(phase, Phase::Verifying | Phase::Held) {
-        // Who is told of a broken pair is told how many volumes cannot rebuild meanwhile.
+        // The notification about a broken path counts the volumes that cannot rebuild.
         sources.insert(SourceId::LonghornVolumes);
     }
     if matches!(phase, Phase::Returning) {
-        // The node is away: the matrix has nothing to say yet, and probing it would only wait.
+        // The node is down, so probes would only time out.
         sources.remove(&SourceId::Matrix);
         sources.remove(&SourceId::ApiServers);
         sources.remove(&SourceId::CustomAtVerify);
@@ -129,9 +129,9 @@ mod tests {
         let settings = Settings::default();
         let budget = DrainTriggers { budgets: BTreeSet::from(["shop/web".to_owned()]), ..DrainTriggers::default() };
         let rows: [(&str, Phase, Option<DrainTriggers>, bool); 7] = [
-            ("the first look of whoever leads now", Phase::Draining, None, true),
+            ("the first step of a leader", Phase::Draining, None, true),
             (
-                "nobody waits for one",
+                "no replacement is awaited",
                 Phase::Draining,
                 Some(DrainTriggers { more: true, ..DrainTriggers::default() }),
                 false,

@@ -1,4 +1,4 @@
-//! Returning: the node goes down and comes back. Only a new boot ID proves a reboot.
+//! The Returning phase: waits for the node to go down and come back. Only a new boot ID confirms a reboot.
 
 use super::before_commit::record_return;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
@@ -25,7 +25,7 @@ pub(super) fn step(run: &mut Run<'_>) {
             let why = format!("back with boot {} (was {})", node.boot_id, run.boot_id_before());
             return run.enter(Phase::Verifying, why);
         }
-        return run.enter(Phase::Verifying, "the action is over and the node is Ready");
+        return run.enter(Phase::Verifying, "the action finished and the node is Ready");
     }
     if failure::hold_on_failure(run, node) {
         return;
@@ -37,7 +37,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     run.requeue_in(FAST_POLL_SECONDS);
 }
 
-/// Whether the node did what the scope asks and is Ready.
+/// Whether the node is Ready after the reboot or action that the scope requires.
 pub(super) fn is_back(run: &Run<'_>, node: &Node) -> bool {
     let acted = if run.status.reboots { run.has_new_boot(node) } else { has_succeeded(run) };
     mutant!(TakesOldBoot => let acted = true);
@@ -46,16 +46,17 @@ pub(super) fn is_back(run: &Run<'_>, node: &Node) -> bool {
 
 fn timeout_outcome(run: &Run<'_>, node: &Node) -> (Outcome, String) {
     let limit = run.status.limits.as_ref().map_or(0, |limits| limits.return_seconds);
+    let limit = crate::text::duration(limit);
     if !Run::is_ready(node) {
-        return (Outcome::NodeNotBack, format!("not Ready {limit} s after the act"));
+        return (Outcome::NodeNotBack, format!("the node is not Ready {limit} after the action started"));
     }
     if let Some(failure) = &run.status.action_failure {
-        return (Outcome::ActionFailed, format!("the action reported failure and the boot ID is the same: {failure}"));
+        return (Outcome::ActionFailed, format!("the action reported failure and the boot ID is unchanged: {failure}"));
     }
     if run.status.reboots {
-        return (Outcome::NodeDidNotReboot, format!("Ready after {limit} s with the boot ID it had"));
+        return (Outcome::NodeDidNotReboot, format!("the node is Ready, but its boot ID is unchanged after {limit}"));
     }
-    (Outcome::ActionFailed, format!("the action did not end within {limit} s"))
+    (Outcome::ActionFailed, format!("the action did not finish within {limit}"))
 }
 
 fn has_succeeded(run: &Run<'_>) -> bool {

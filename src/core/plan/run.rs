@@ -1,4 +1,4 @@
-//! One run while its next step is decided: the record, the facts, and the status that is being made.
+//! The working state of one step: the Maintenance, the facts, and the status being built.
 
 use jiff::Timestamp;
 
@@ -14,12 +14,12 @@ use crate::gates::{self, GateInput, HardStop, RunContext};
 use crate::mutant;
 use crate::state::FindingTimes;
 
-/// How often a run looks at the world when nothing wakes it, in seconds.
+/// Default poll interval of a run, in seconds.
 pub(super) const POLL_SECONDS: i64 = 10;
-/// The same while something is expected any moment.
+/// Poll interval while a change is expected soon, in seconds.
 pub(super) const FAST_POLL_SECONDS: i64 = 2;
 
-/// One run while its next step is decided.
+/// The working state of one step.
 pub(super) struct Run<'a> {
     pub(super) input: &'a StepInput<'a>,
     pub(super) status: MaintenanceStatus,
@@ -29,28 +29,28 @@ pub(super) struct Run<'a> {
     pub(super) done: bool,
     pub(super) hand_over: bool,
     evaluated: Option<(Moment, Vec<Finding>)>,
-    /// What a person waived of the findings that were asked last, as it was.
+    /// The overridden findings of the last evaluation, with their original status.
     overridden: Vec<FindingRecord>,
 }
 
-/// What is known of the target.
+/// The state of the target node.
 pub(super) enum Target<'a> {
-    /// Here it is.
+    /// The node exists.
     Found(&'a Node),
-    /// The node of the record is gone, or another one has its name.
+    /// The node was deleted, or replaced by another with the same name.
     Gone,
-    /// The nodes could not be read: nothing is decided.
+    /// The nodes could not be read, so nothing is decided.
     Unknown,
 }
 
-/// What is known of the action pod.
+/// The state of an action, sentinel or preflight pod.
 #[derive(Clone, Copy)]
 pub(super) enum ActionPod<'a> {
-    /// It could not be read, or not be understood.
+    /// The pod is unreadable or malformed.
     Unreadable,
-    /// There is none.
+    /// The pod does not exist.
     Missing,
-    /// Here it is.
+    /// The pod exists.
     Found(&'a Pod),
 }
 
@@ -87,7 +87,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    // --- the record ---
+    // --- the Maintenance ---
 
     pub(super) fn uid(&self) -> &str {
         self.input.record.metadata.uid.as_deref().unwrap_or_default()
@@ -110,7 +110,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn trigger(&self) -> Trigger {
-        // Whatever is not plainly a person's word is bound by what binds the unattended.
+        // Any trigger that is not clearly manual gets the restrictions of an unattended run.
         self.input.record.spec.trigger.get().unwrap_or(Trigger::Unattended)
     }
 
@@ -123,7 +123,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn strategy(&self) -> Strategy {
-        // A record that lost its frozen strategy evicts nothing.
+        // If the status has no valid strategy, evict nothing.
         self.status.strategy.get().unwrap_or(Strategy::CordonOnly)
     }
 
@@ -139,9 +139,9 @@ impl<'a> Run<'a> {
         self.status.node.as_ref().is_some_and(|node| node.was_unschedulable)
     }
 
-    // --- the world ---
+    // --- the cluster ---
 
-    /// A list that was read and is not older than its source allows.
+    /// The items of a list that was read successfully and is not stale.
     pub(super) fn current<T>(&self, listed: &'a Listed<T>, max_age_seconds: i64) -> Option<&'a Vec<Item<T>>> {
         match listed {
             Observation::Known { value, at } if self.input.now.duration_since(*at).as_secs() <= max_age_seconds => {
@@ -164,7 +164,7 @@ impl<'a> Run<'a> {
                         _ => Target::Found(node),
                     };
                 }
-                // The node may be the one that could not be understood.
+                // The target itself is malformed.
                 Item::Malformed(bad) if bad.object == format!("Node {}", self.node_name()) => return Target::Unknown,
                 _ => {}
             }
@@ -176,7 +176,7 @@ impl<'a> Run<'a> {
         node.condition("Ready").is_some_and(|ready| ready.status == crate::facts::TriState::True)
     }
 
-    /// The pod that acts for this record.
+    /// The action pod of this run.
     pub(super) fn action_pod(&self) -> ActionPod<'a> {
         if self.action() == Ok(Action::Pod) { self.own_pod(&self.action_pod_name()) } else { ActionPod::Missing }
     }
@@ -200,8 +200,7 @@ impl<'a> Run<'a> {
         format!("maint-{}", self.name())
     }
 
-    /// The findings of a gate's moment, with what a person waived and what was no better at the start lowered to
-    /// warnings.
+    /// Evaluates the gates of a moment. Findings that are overridden, or no worse than at the start, become warnings.
     pub(super) fn findings(&mut self, moment: Moment) -> Vec<Finding> {
         let mut findings = self.with_gate_input(moment, gates::evaluate);
         FindingTimes::of(self.input.facts, self.input.settings).fill(&mut findings);
@@ -216,7 +215,7 @@ impl<'a> Run<'a> {
         findings
     }
 
-    /// Asks gates, or what they share, with all that this run knows.
+    /// Calls a gate function with this run's gate input.
     pub(super) fn with_gate_input<T>(&self, moment: Moment, evaluate: impl FnOnce(&GateInput<'_>) -> T) -> T {
         let (scope, run) = (self.scope(), self.context());
         evaluate(&GateInput {
@@ -254,12 +253,12 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// A person may waive gates before commit; not those that guard against two nodes down or a lost quorum, and of
-    /// gate `target` only that the node is not Ready: a reboot may be its cure.
+    /// An operator may override gates before commit, except those that prevent two nodes going down or a quorum loss.
+    /// For gate `target`, only a node that is not Ready can be overridden, because a reboot may fix it.
     fn is_overridden(&self, moment: Moment, finding: &Finding) -> bool {
         let may = matches!(moment, Moment::Start | Moment::Cordoned | Moment::Handover)
             && match finding.gate {
-                // Its worst reason may hide the quorum behind another server's sickness.
+                // The worst reason may be another unhealthy server, which hides a quorum problem.
                 GateId::Control | GateId::Exclusive | GateId::ControlPlane => false,
                 GateId::Target => finding.reason == Reason::TargetNotReady,
                 _ => true,
@@ -268,8 +267,8 @@ impl<'a> Run<'a> {
         may && self.input.record.spec.overrides.iter().any(|overridden| overridden.gate == finding.gate.as_str())
     }
 
-    /// What a person waived counts at verify and settle like what was failing at the start: with the status that it
-    /// had, since a warning would excuse no block.
+    /// Adds the overridden findings to the baseline for verify and settle. They keep their original status, because a
+    /// warning in the baseline would not excuse a block.
     pub(super) fn store_overridden(&mut self) {
         for overridden in std::mem::take(&mut self.overridden) {
             let same = |known: &FindingRecord| (&known.gate, &known.reason) == (&overridden.gate, &overridden.reason);
@@ -280,25 +279,25 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The worst finding that stops.
+    /// The worst blocking finding.
     pub(super) fn worst(findings: &[Finding]) -> Option<&Finding> {
-        // The first of the worst: the order of the table is the order of every output.
+        // Among equals, take the first in gate table order, as all output does.
         findings.iter().filter(|finding| finding.blocks()).rev().max_by_key(|finding| finding.status)
     }
 
-    /// The boot ID of the record was replaced; an empty one on either side proves nothing.
+    /// Whether the boot ID changed since the run started. An empty ID on either side does not count.
     pub(super) fn has_new_boot(&self, node: &Node) -> bool {
         let before = self.boot_id_before();
         !before.is_empty() && !node.boot_id.is_empty() && node.boot_id != before
     }
 
-    /// It booted once more since it was seen back.
+    /// Whether the node rebooted again after it returned.
     pub(super) fn has_another_boot(&self, node: &Node) -> bool {
         let known = self.status.node.as_ref().map(|node| node.boot_id_after.as_str()).unwrap_or_default();
         !known.is_empty() && !node.boot_id.is_empty() && known != node.boot_id
     }
 
-    /// The cordon is ours, and no person wanted it before us.
+    /// Whether the run owns the cordon and the node was not cordoned before it.
     pub(super) fn may_uncordon(&self, node: &Node) -> bool {
         mutant!(UncordonsForeign => return true);
         self.owns_cordon(node) && !self.was_unschedulable()

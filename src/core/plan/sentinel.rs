@@ -1,7 +1,8 @@
-//! The sentinel file of a manual reboot by kured: put on the node by a short pod, and taken away by another one.
+//! The sentinel file for a manual reboot through kured. One short-lived pod creates it on the node, and another removes
+//! it.
 //!
-//! The file says whose it is. It is made only where there is none, and removed only where it still says so: a wish that
-//! kured's node has by itself is neither ours nor touched.
+//! The file content identifies the run. The file is created only if none exists, and removed only if it still has that
+//! content, so the node's own reboot request is never touched.
 
 use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run};
@@ -12,9 +13,9 @@ use crate::facts::{DaemonSet, Node, Pod};
 use crate::gates::is_action_pod;
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 
-/// A request that was sent is done or refused by then (`--request-timeout` of kube-apiserver), in seconds.
+/// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 const LATE_CREATE_SECONDS: i64 = 60;
-/// Folders that a boot empties.
+/// Directories that a reboot clears.
 const VOLATILE: &[&str] = &["/run/", "/var/run/"];
 
 impl<'a> Run<'a> {
@@ -26,7 +27,7 @@ impl<'a> Run<'a> {
         self.own_pod(&self.sentinel_pod_name(remove))
     }
 
-    /// A pod that this run itself put on the node for a moment: no drain moves it.
+    /// Whether this is the run's preflight or sentinel pod, which the drain skips.
     pub(super) fn is_helper_pod(&self, pod: &Pod) -> bool {
         if is_action_pod(self.input.settings, pod) && pod.metadata.name == preflight::pod_name(self) {
             return true;
@@ -54,11 +55,9 @@ impl<'a> Run<'a> {
 /// The host path of the sentinel that the target's kured reads, or why maint cannot create it.
 pub(super) fn host_path(run: &Run<'_>) -> Result<String, String> {
     if run.input.settings.kured.sentinel.image.is_empty() {
-        return Err(
-            "kured can be asked only by its sentinel file, and there is no image for the pod that makes it: set \
+        return Err("kured needs a sentinel file, but no image is configured for the pod that creates it: set \
              [kured.sentinel] image, or choose another action"
-                .to_owned(),
-        );
+            .to_owned());
     }
     // Node pools can share a lock and differ in their sentinel: the DaemonSet with a pod on the target comes first.
     let pods = run.kured_pods().unwrap_or_default();
@@ -72,14 +71,14 @@ pub(super) fn host_path(run: &Run<'_>) -> Result<String, String> {
     sentinel_of(container).map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name()))
 }
 
-/// Pending: why a reboot by kured cannot be begun, if so.
+/// Pending: why a reboot through kured cannot start, if so.
 pub(super) fn start_error(run: &Run<'_>, node: &Node) -> Option<String> {
     if run.action() != Ok(Action::Kured) {
         return None;
     }
     match run.locks() {
         LockLocations::NotInstalled => Some("kured is not installed: no DaemonSet runs it".to_owned()),
-        // Gates speak of what cannot be read.
+        // The gates report unreadable data.
         LockLocations::Unreadable(_) => None,
         LockLocations::Found(_) if run.trigger() == Trigger::Unattended || is_requested_by_kured(run, Some(node)) => {
             None
@@ -88,7 +87,8 @@ pub(super) fn start_error(run: &Run<'_>, node: &Node) -> Option<String> {
     }
 }
 
-/// Acting, and kured has not asked since the cordon: true where the sentinel is there, or is none of our business.
+/// Acting, before kured's first query after the cordon: creates the sentinel. Returns true once it exists or is not
+/// needed.
 pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else {
         if run.trigger() == Trigger::Unattended || is_requested_by_kured(run, None) {
@@ -96,14 +96,14 @@ pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
         }
         let path = match host_path(run) {
             Ok(path) => path,
-            // It was begun on the word of kured's annotation: then its question comes, or the deadline.
+            // The run started based on kured's annotation, so wait for the query or the deadline.
             Err(_) if is_requested_by_kured(run, Some(node)) => return true,
             Err(why) => {
                 run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
                 return false;
             }
         };
-        run.note(format!("kured's sentinel {path} is put on the node"));
+        run.note(format!("creating kured's sentinel {path} on the node"));
         run.kured_mut().sentinel =
             Some(Sentinel { path, asked_at: Time::from(run.input.now), removed_at: Time::default() });
         run.requeue_in(0);
@@ -116,7 +116,7 @@ pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
         ActionPod::Unreadable => run.requeue_in(FAST_POLL_SECONDS),
         ActionPod::Found(pod) if pod.phase == "Succeeded" => return true,
         ActionPod::Found(_) => {
-            run.status.message = format!("kured's sentinel {} is being put on the node", sentinel.path);
+            run.status.message = format!("creating kured's sentinel {} on the node", sentinel.path);
             run.requeue_in(FAST_POLL_SECONDS);
         }
         ActionPod::Missing => {
@@ -133,7 +133,7 @@ pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
     false
 }
 
-/// A record that is over: true once nothing of ours is left of the sentinel, the pods neither.
+/// For a finished run: removes the sentinel and its pods. Returns true once they are gone.
 pub(super) fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else { return true };
     let (create_pod, remove_pod) = (run.sentinel_pod(false), run.sentinel_pod(true));
@@ -142,13 +142,13 @@ pub(super) fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
         return false;
     }
     if sentinel.removed_at.is_empty() {
-        // Another Node object may be the same machine.
+        // A replacement Node object may be the same machine.
         match node.or_else(|| run.node_by_name()) {
             Some(node) if !(run.has_new_boot(node) && VOLATILE.iter().any(|at| sentinel.path.starts_with(at))) => {
                 remove_file(run, &sentinel, &create_pod, &remove_pod);
                 return false;
             }
-            // The node is gone, or a boot took the file away; a pod that comes late compares the boot.
+            // The node is gone, or a reboot removed the file. A late pod checks the boot ID and does nothing.
             _ => run.status.kured.iter_mut().for_each(|kured| {
                 if let Some(sentinel) = &mut kured.sentinel {
                     sentinel.removed_at = Time::from(run.input.now);
@@ -170,10 +170,10 @@ pub(super) fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
 }
 
 fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_>, remove_pod: &ActionPod<'_>) {
-    run.set_pending_cleanup(&format!("kured's sentinel {} is taken off the node", sentinel.path));
+    run.set_pending_cleanup(&format!("removing kured's sentinel {} from the node", sentinel.path));
     run.requeue_in(FAST_POLL_SECONDS);
     if let ActionPod::Found(pod) = create_pod {
-        // Else it could make the file anew.
+        // Delete this pod first, or it could create the file again.
         return run.delete_sentinel_pod(pod);
     }
     match remove_pod {
@@ -181,8 +181,8 @@ fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_
             if pod.phase == "Failed" {
                 let (node, name) = (run.node_name(), &pod.metadata.name);
                 let text = format!(
-                    "kured's sentinel {} could not be taken off {node} (pod {name} failed): remove it by hand, else kured \
-                     goes on asking for a reboot",
+                    "cannot remove kured's sentinel {} from {node} (pod {name} failed): remove it manually, or \
+                     kured will keep requesting a reboot",
                     sentinel.path
                 );
                 run.warn(text.clone());
@@ -198,7 +198,7 @@ fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_
         ActionPod::Missing => {
             let since = run.status.step_started_at.as_ref().and_then(Time::instant);
             if since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS)) {
-                // The pod that makes it may still come.
+                // The pod that creates the file may still appear.
                 return run.requeue_in(POLL_SECONDS);
             }
             run.emit(Effect::CreateSentinelPod {

@@ -1,4 +1,4 @@
-//! Uncordoning and Settling: the cluster becomes whole again and stays so; only then the run is over.
+//! The Uncordoning and Settling phases. A run ends only after the cluster has recovered and stayed healthy.
 
 use super::Effect;
 use super::before_commit::record_return;
@@ -19,43 +19,43 @@ pub(super) fn uncordoning(run: &mut Run<'_>) {
         return;
     }
     if run.was_unschedulable() {
-        if !held::hold_if_node_on_hold(run, node, "proven") && !run.waits_for_unhalt("proven") {
+        if !held::hold_if_node_on_hold(run, node, "verified") && !run.waits_for_unhalt("verified") {
             finish_with_existing_cordon(run, node);
         }
         return;
     }
     if !run.owns_node(node) {
-        // In the next step, with the facts that Settling asks for.
+        // Settling starts in the next step, which reads the facts that it needs.
         run.status.cordon_off_at.get_or_insert_with(|| Time::from(run.input.now));
         if node.unschedulable {
-            run.warn("the node is cordoned by somebody else; that cordon stays");
+            run.warn("the node stays cordoned because another client cordoned it");
         }
-        return run.enter(Phase::Settling, "our cordon is off");
+        return run.enter(Phase::Settling, "maint's cordon was removed");
     }
-    if held::hold_if_node_on_hold(run, node, "proven") {
+    if held::hold_if_node_on_hold(run, node, "verified") {
         return;
     }
-    if run.waits_for_unhalt("proven") {
+    if run.waits_for_unhalt("verified") {
         return run.requeue_in(POLL_SECONDS);
     }
-    // It may be long ago that it was proven: another leader, an API that was away.
+    // The verification may be stale after a leader change or an API outage.
     if run.status.accepted_by.is_empty() && !all_pass(&run.findings(Moment::Verify)) {
-        return run.enter(Phase::Verifying, "no longer green: proven anew");
+        return run.enter(Phase::Verifying, "the gates no longer pass: verifying again");
     }
     held::release_node(run, node, false);
 }
 
-/// Says once that our cordon is off although we did not take it off. A cordon that was there before is its owner's
-/// to take off.
+/// Warns once if another client removed or took over the cordon. A cordon that existed before the run is left to its
+/// owner.
 pub(super) fn note_cordon(run: &mut Run<'_>, node: &Node) {
     if run.may_uncordon(node) || run.status.cordon_off_at.is_some() || (run.was_unschedulable() && node.unschedulable) {
         return;
     }
     run.status.cordon_off_at = Some(Time::from(run.input.now));
     run.warn(match (run.was_unschedulable(), node.unschedulable) {
-        (true, _) => "somebody took off the cordon that was there before",
-        (false, true) => "somebody took our cordon over before the node was proven; that cordon stays",
-        (false, false) => "somebody took our cordon off before the node was proven",
+        (true, _) => "the node's existing cordon was removed",
+        (false, true) => "another client took over the cordon before verification; the node stays cordoned",
+        (false, false) => "another client uncordoned the node before verification",
     });
 }
 
@@ -65,13 +65,13 @@ pub(super) fn settling(run: &mut Run<'_>) {
         Target::Gone => return held::back_out_for_missing_node(run),
         Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
-    // A canary speaks for one boot, and only Verifying starts one.
+    // A canary result is valid for one boot, and only Verifying starts a canary.
     if run.status.canary.is_some() && restart_if_rebooted(run, node) {
         return;
     }
     if run.has_another_boot(node) {
-        // Its gates ask all that Verifying asks: no need to go back, but it begins anew.
-        run.warn("the node booted once more while the cluster settled");
+        // The gates of Settling include those of Verifying, so restarting this phase is enough.
+        run.warn("the node rebooted again while the cluster was settling");
         record_return(run, node);
         run.status.green_since = None;
         run.status.accepted_by.clear();
@@ -97,7 +97,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
     if run.input.now < after(since, run.settings().settle_for_seconds) {
         return run.requeue_in(POLL_SECONDS.min(run.settings().settle_for_seconds.max(1)));
     }
-    if held::hold_if_node_on_hold(run, node, "proven and settled") {
+    if held::hold_if_node_on_hold(run, node, "verified and settled") {
         return;
     }
     if run.waits_for_unhalt("settled") {
@@ -112,8 +112,8 @@ pub(super) fn settling(run: &mut Run<'_>) {
     succeed(run);
 }
 
-/// Whether it became more whole than it ever was in this phase: fewer gates that stop, or more of Longhorn's copies
-/// rebuilt. What merely changes, gets worse, or comes and goes is no progress; else the deadline would never come.
+/// Whether the cluster is healthier than at any earlier point in this phase: fewer gates block, or Longhorn has rebuilt
+/// more. Other changes and flapping do not count, or the deadline would never be reached.
 fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     let is_storage = |finding: &&Finding| finding.gate == GateId::LonghornVolumes;
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
@@ -125,7 +125,7 @@ fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
         .filter(|one| one.is_rebuilding)
         .filter_map(|one| one.progress)
         .sum();
-    // In hundredths of a thing that is broken.
+    // In hundredths of a broken item.
     let broken = i64::try_from(broken).unwrap_or(i64::MAX).saturating_mul(100).saturating_sub(rebuilt).max(0);
     let gates = i64::try_from(gates).unwrap_or(i64::MAX);
     let best = run
@@ -141,8 +141,8 @@ fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     gates < least_gates || broken < least_broken
 }
 
-/// Writes down that the present boot is proven; true while that is still to be done. A boot that a person accepted
-/// was not found good by anybody.
+/// Marks the current boot as verified. Returns true while the write is pending. A boot that an operator accepted is not
+/// marked.
 fn mark_verified(run: &mut Run<'_>, node: &Node) -> bool {
     if is_verified(node) || !run.status.accepted_by.is_empty() {
         return false;
@@ -169,7 +169,7 @@ fn succeed(run: &mut Run<'_>) {
     run.end(Phase::Succeeded, outcome.as_str(), why);
 }
 
-/// Success carries its proof.
+/// Summarizes the evidence for a successful run.
 fn success_summary(run: &Run<'_>) -> String {
     let mut parts = Vec::new();
     if let Some(node) = &run.status.node {
@@ -188,7 +188,7 @@ fn success_summary(run: &Run<'_>) -> String {
         parts.push(format!("matrix {} -> {}", matrix.before, matrix.after));
     }
     if let Some(drain) = &run.status.drain {
-        parts.push(format!("{} {} moved", drain.evicted, if drain.evicted == 1 { "pod" } else { "pods" }));
+        parts.push(format!("{} {} evicted", drain.evicted, if drain.evicted == 1 { "pod" } else { "pods" }));
     }
     if let Some(dns) = &run.status.dns {
         parts.push(dns.to_string());
@@ -201,13 +201,15 @@ fn short_boot_id(boot_id: &str) -> &str {
     boot_id.split('-').next().unwrap_or(boot_id)
 }
 
-/// A manual run on a node that somebody else had cordoned ends after Verifying; the cordon is theirs.
+/// Ends a manual run on a previously cordoned node after Verifying, and leaves that cordon in place.
 pub(super) fn finish_with_existing_cordon(run: &mut Run<'_>, node: &Node) {
     if mark_verified(run, node) || held::release_node(run, node, true) {
         return;
     }
     if node.unschedulable {
-        run.warn("the node was cordoned before; that cordon stays, and storage heals only after it is taken off");
+        run.warn(
+            "the node was cordoned before the run and stays cordoned; storage recovers only after it is uncordoned",
+        );
     }
     succeed(run);
 }

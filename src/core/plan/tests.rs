@@ -1,4 +1,5 @@
-//! The plan on a small pure world: every line of the rules as a row, properties over random events, crash points.
+//! Tests of the state machine on a small in-memory cluster: table tests for each rule, property tests over random
+//! events, and crash points.
 
 mod after_commit;
 mod api;

@@ -1,4 +1,4 @@
-//! What a step decides: phases, deadlines, texts for people, messages.
+//! The operations that steps share: phase transitions, deadlines, the timeline, warnings and notifications.
 
 use super::Effect;
 use super::persist::record_of;
@@ -8,7 +8,7 @@ use crate::api::record::{FindingRecord, OutboxEntry, TimelineEntry};
 use crate::api::{Action, Evidence, Finding, MessageKind, Outcome, Phase, Status, Time, after};
 use crate::mutant;
 
-/// Entries kept of a record's lists; what is older is dropped first.
+/// Maximum lengths of the status lists. The oldest entries are dropped first.
 const MAX_TIMELINE: usize = 60;
 const MAX_FINDINGS: usize = 8;
 const MAX_WARNINGS: usize = 20;
@@ -23,14 +23,14 @@ impl Run<'_> {
         self.wake_at = self.wake_at.min(after(self.input.now, seconds));
     }
 
-    /// Keeps the findings that are not fine; answers whether they are others than at the last look.
+    /// Stores the findings that did not pass. Returns whether they changed.
     pub(super) fn store_findings(&mut self, findings: &[Finding]) -> bool {
         let mut not_passed: Vec<&Finding> =
             findings.iter().filter(|finding| !matches!(finding.status, Status::Pass | Status::NotApplicable)).collect();
         not_passed.sort_by_key(|finding| std::cmp::Reverse(finding.status));
         let fresh: Vec<FindingRecord> =
             not_passed.into_iter().take(MAX_FINDINGS).map(|finding| self.with_since(finding)).collect();
-        // Ages in sentences change with every look; only a change of what is found is worth a write.
+        // Ages in messages change on every poll, so compare everything but the text to avoid needless writes.
         let same = fresh.len() == self.status.findings.len()
             && fresh.iter().zip(&self.status.findings).all(|(new, old)| {
                 (&new.gate, &new.status, &new.reason) == (&old.gate, &old.status, &old.reason)
@@ -43,8 +43,8 @@ impl Run<'_> {
         !same
     }
 
-    /// A finding for the record. What stops, and of which nothing else tells since when, is so since this record first
-    /// said it: that outlives the process.
+    /// Converts a finding for the status. A blocking finding without a start time gets the time at which the status
+    /// first listed it, which survives restarts.
     fn with_since(&self, finding: &Finding) -> FindingRecord {
         let mut new = record_of(finding);
         if new.since.is_none() && finding.blocks() {
@@ -58,7 +58,7 @@ impl Run<'_> {
         new
     }
 
-    /// Moves to a phase: its clock starts, its deadline is set, and the timeline says why.
+    /// Enters a phase: resets its timers, sets its deadline and adds the cause to the timeline.
     pub(super) fn enter(&mut self, phase: Phase, why: impl Into<String>) {
         let why = why.into();
         let now = self.input.now;
@@ -70,7 +70,7 @@ impl Run<'_> {
         if matches!(phase, Phase::Returning | Phase::Verifying | Phase::Uncordoning | Phase::Settling)
             && self.status.outcome != Outcome::RebootedElsewhere.as_str()
         {
-            // Why it was held is in the timeline; now it goes on.
+            // The timeline still shows why the run was Held.
             self.status.outcome.clear();
         }
         self.status.green_since = None;
@@ -96,7 +96,7 @@ impl Run<'_> {
         }
     }
 
-    /// Whether the present deadline has passed. A deadline that cannot be read, or that got lost, has.
+    /// Whether the current deadline has passed. A missing or unparsable deadline counts as passed.
     pub(super) fn is_past_deadline(&self) -> bool {
         match &self.status.deadline {
             None => self.timeout_of(self.input.record.phase()).is_some(),
@@ -110,7 +110,7 @@ impl Run<'_> {
         self.status.timeline.push(entry);
         let surplus = self.status.timeline.len().saturating_sub(MAX_TIMELINE);
         mutant!(ForgetsHistory => let surplus = self.status.timeline.len().saturating_sub(3));
-        // The first entry says how it began and stays.
+        // Always keep the first entry, which shows how the run started.
         if surplus > 0 {
             self.status.timeline.drain(1..=surplus);
         }
@@ -124,9 +124,9 @@ impl Run<'_> {
         }
     }
 
-    /// Queues a message in the same write as what it tells.
+    /// Queues a notification in the same write as the change that it reports.
     pub(super) fn notify(&mut self, kind: MessageKind, severity: &str, text: String) {
-        // Numbered after the last one, whatever was dropped: a receiver drops what has the id of an earlier message.
+        // Continue from the highest number even if entries were dropped, because receivers deduplicate by ID.
         let number = |entry: &OutboxEntry| entry.id.split('/').nth(1).and_then(|number| number.parse::<u64>().ok());
         let next = self.status.outbox.iter().filter_map(number).max().map_or(0, |last| last.saturating_add(1));
         mutant!(NumbersAnew => let next = 0);
@@ -145,7 +145,7 @@ impl Run<'_> {
         });
     }
 
-    /// Starts putting everything back; `ends_as` is how the record will end.
+    /// Starts the rollback. `ends_as` is the final phase.
     pub(super) fn back_out(&mut self, outcome: Outcome, ends_as: Phase, why: impl Into<String>) {
         self.back_out_for(outcome.as_str(), ends_as, why);
     }
@@ -162,7 +162,7 @@ impl Run<'_> {
         self.status.findings = findings;
     }
 
-    /// Holds: our cordon stays on purpose, and a person is told.
+    /// Enters Held, which keeps the cordon, and notifies the operator.
     pub(super) fn hold(&mut self, outcome: &str, severity: &str, why: impl Into<String>) {
         let why = why.into();
         mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
@@ -175,26 +175,27 @@ impl Run<'_> {
         self.status.findings = findings;
         let (node, name) = (self.node_name(), self.name());
         let cordon =
-            if self.status.cordon_off_at.is_some() { "No cordon of ours is on it" } else { "It stays cordoned" };
+            if self.status.cordon_off_at.is_some() { "It is not cordoned by maint" } else { "It stays cordoned" };
         let next_step = if outcome == Outcome::NodeOnHold.as_str() {
             format!("maint release {node}")
         } else if outcome == Outcome::ActionFailed.as_str() {
             let retry = match (self.status.reboots, self.action()) {
                 (true, Ok(Action::Pod)) => "fix the cause, then retry with",
-                (true, _) => "reboot the node yourself, then",
-                (false, _) => "finish the work yourself, then",
+                (true, _) => "reboot the node manually, then run",
+                (false, _) => "finish the work manually, then run",
             };
-            format!("{retry} maint resume {name}; abort: maint cancel {name} --accept")
+            format!("{retry} maint resume {name}; to abort: maint cancel {name} --accept")
         } else {
             format!("maint resume {name}")
         };
         let text = format!(
-            "{node} is HELD ({outcome}): {why}. {cordon}, and nothing else starts. Look: maint show {name}; go on: {next_step}"
+            "{node} is HELD ({outcome}): {why}. {cordon}, and no other run will start. Details: maint show \
+             {name}; to continue: {next_step}"
         );
         self.notify(MessageKind::Held, severity, text);
     }
 
-    /// Ends the record.
+    /// Ends the run and queues the final notification.
     pub(super) fn end(&mut self, phase: Phase, outcome: &str, why: impl Into<String>) {
         let why = why.into();
         let findings = std::mem::take(&mut self.status.findings);
@@ -219,16 +220,15 @@ impl Run<'_> {
         self.notify(kind, severity, text);
     }
 
-    /// A terminal record takes away what is left of it (action pod, sentinel, hold of kured's lock, canary) and lets go
-    /// of its finalizer; then the run is done.
+    /// Cleans up after a finished run (action pod, sentinel, kured's lock, canary), then removes the finalizer.
     pub(super) fn finalize(&mut self) {
         if !self.has_finalizer() {
-            // It never started, or all is taken away: the finalizer goes last.
+            // The finalizer is removed last, so the run either never started or is cleaned up.
             self.done = true;
             return;
         }
         match self.action_pod() {
-            // Whether something is left cannot be told.
+            // It is unknown whether a pod is left.
             ActionPod::Unreadable => return self.requeue_in(FAST_POLL_SECONDS),
             ActionPod::Found(pod) if pod.metadata.deletion_timestamp.is_none() => {
                 self.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
@@ -241,8 +241,8 @@ impl Run<'_> {
             Target::Unknown if self.status.kured.is_some() => return self.requeue_in(FAST_POLL_SECONDS),
             Target::Unknown => None,
         };
-        // As long as kured asks for the sentinel's sake it shows that an old grant is spent; so the lock is the last
-        // to be given back, and the file goes only when there is nothing to be shown any more.
+        // The sentinel keeps kured querying, which shows when an old grant is spent. Remove the file only after that,
+        // and release the lock last.
         if !lock::may_end(self, node) || !sentinel::ensure_removed(self, node) || !self.finish_lock_release() {
             return;
         }

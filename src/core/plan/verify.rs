@@ -1,4 +1,4 @@
-//! Verifying: what must hold while the node is still cordoned.
+//! The Verifying phase: the checks that must pass while the node is still cordoned.
 
 use super::before_commit::record_return;
 use super::held;
@@ -21,7 +21,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     }
     let findings = run.findings(Moment::Verify);
     run.store_findings(&findings);
-    // Findings go with their phase, and this one has to reach the morning.
+    // Findings are cleared on a phase change, so keep this one as a warning for the final report.
     if let Some(moved) = findings.iter().find(|finding| finding.reason == Reason::NodeAddressChanged) {
         run.warn(&moved.message);
     }
@@ -34,8 +34,8 @@ pub(super) fn step(run: &mut Run<'_>) {
             return held::accept_unverified(run, &command.by);
         }
         if command.accept {
-            let release = format!("`maint release {}` comes first", run.node_name());
-            run.warn(format!("{} accepted it while the node is on hold: {release}", command.by));
+            let release = format!("run `maint release {}` first", run.node_name());
+            run.warn(format!("{} accepted the node while it is on hold: {release}", command.by));
         }
     }
     let passes = all_pass(&findings);
@@ -53,21 +53,21 @@ pub(super) fn step(run: &mut Run<'_>) {
     count_passed_sweep(run, node);
 }
 
-/// A second boot while it is being proven starts the proof anew.
+/// Restarts verification if the node rebooted again. Returns whether it did.
 pub(super) fn restart_if_rebooted(run: &mut Run<'_>, node: &Node) -> bool {
     if !run.has_another_boot(node) {
         return false;
     }
-    run.warn("the node booted once more while it was being proven");
+    run.warn("the node rebooted again during verification");
     record_return(run, node);
-    // What was accepted was the boot before.
+    // An acceptance applies only to the previous boot.
     run.status.accepted_by.clear();
-    run.enter(Phase::Verifying, "booted once more; proven anew");
+    run.enter(Phase::Verifying, "rebooted again; restarting verification");
     true
 }
 
-/// A new leader writes its term into the owner annotation before it goes on; under a halt that waits too. Only where
-/// the field still says cordoned: the same write would otherwise cordon anew what a person uncordoned.
+/// Writes a new leader's term into the owner annotation before the run continues. Skips the write under a halt, and on
+/// an uncordoned node, which the same write would cordon again.
 pub(super) fn update_owner_term(run: &mut Run<'_>, node: &Node) -> bool {
     let owned = run.owns_node(node) && node.unschedulable && run.halt().is_free();
     if owned && node.owner().is_some_and(|owner| owner.term != run.input.term) {
@@ -89,7 +89,7 @@ pub(super) fn note_matrix(run: &mut Run<'_>) {
     }
 }
 
-/// Hold and halt do not make it red; they only keep the cordon.
+/// Whether verification passes. A hold or halt does not fail it, and only keeps the cordon.
 pub(super) fn all_pass(findings: &[Finding]) -> bool {
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     mutant!(RedTunnelPasses => return blocking().all(|finding| finding.gate == GateId::KubeletReachability));
@@ -98,7 +98,7 @@ pub(super) fn all_pass(findings: &[Finding]) -> bool {
 
 fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) {
     let worst = findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
-    // The first of the worst, in table order.
+    // Take the first of the worst findings, in gate table order.
     match worst.rev().max_by_key(|finding| finding.status) {
         Some(finding) => {
             let meanwhile =
@@ -106,15 +106,15 @@ fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) {
             let (reason, why) = (finding.reason.as_str(), format!("{}{meanwhile}", finding.message));
             run.hold(reason, "critical", why);
         }
-        None => run.hold(Outcome::NotVerified.as_str(), "critical", "it could not be proven in time"),
+        None => run.hold(Outcome::NotVerified.as_str(), "critical", "verification timed out"),
     }
 }
 
-/// What waits while the node stays cordoned: Longhorn does not rebuild on such a node.
+/// Describes the volumes that wait for the uncordon. Longhorn does not rebuild on a cordoned node.
 fn blocked_rebuilds(run: &Run<'_>) -> String {
     match &run.input.facts.longhorn_volumes {
         Observation::Absent { .. } | Observation::NotAsked => String::new(),
-        Observation::Failed { .. } => "; how many volumes cannot rebuild meanwhile is not known".to_owned(),
+        Observation::Failed { .. } => "; it is unknown how many volumes cannot rebuild meanwhile".to_owned(),
         Observation::Known { value, .. } => {
             let waits = value.iter().filter(|item| match item {
                 Item::Good(volume) => matches!(volume.robustness.as_str(), "degraded" | "faulted"),
@@ -129,20 +129,20 @@ fn blocked_rebuilds(run: &Run<'_>) -> String {
     }
 }
 
-/// All green: count this sweep, and go on once enough of them, far enough apart, were green in a row.
+/// Counts a passed sweep. Continues after enough consecutive ones that are far enough apart.
 fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
     let needed = run.settings().sweeps;
     if run.status.green_sweeps < needed {
         let matrix = run.input.facts.matrix.known();
         let swept = matrix.map_or(run.input.now, |matrix| matrix.swept_at);
         let last = run.status.last_sweep.as_ref().and_then(Time::instant);
-        // What was swept before the node came back proves nothing.
+        // A sweep from before the node returned does not count.
         let since = run.status.returned_at.as_ref().and_then(Time::instant).is_none_or(|returned| swept >= returned);
         let counts = last.is_none_or(|last| swept >= after(last, run.settings().sweep_interval_seconds));
         if since && counts {
             run.status.green_sweeps += 1;
-            // Probe `pod-log` repeats answers, each pair at its own pace: none that is known by now may count again.
-            // Records have whole seconds, so this one is rounded up.
+            // Probe `pod-log` repeats results at a different interval for each path, so no result known now may count
+            // again. Round up, because status times are truncated to seconds.
             let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
             run.status.last_sweep = Some(Time::from(if repeats { after(run.input.now, 1) } else { swept }));
         }
@@ -150,10 +150,10 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
     if run.status.green_sweeps < needed {
         return run.requeue_in(run.settings().sweep_interval_seconds.clamp(1, POLL_SECONDS));
     }
-    if held::hold_if_node_on_hold(run, node, "proven") {
+    if held::hold_if_node_on_hold(run, node, "verified") {
         return;
     }
-    if run.waits_for_unhalt("proven") {
+    if run.waits_for_unhalt("verified") {
         return run.requeue_in(POLL_SECONDS);
     }
     if !canary::has_passed(run, node) {
@@ -168,5 +168,5 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
         return settle::finish_with_existing_cordon(run, node);
     }
     let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
-    run.enter(Phase::Uncordoning, format!("proven: matrix {matrix}"));
+    run.enter(Phase::Uncordoning, format!("verified: matrix {matrix}"));
 }

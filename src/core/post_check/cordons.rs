@@ -1,7 +1,7 @@
-//! Cordons with their owner. A cordon that we did not set is never removed, so a person must know whose it is.
+//! Reports each cordon with its owner. maint never removes a foreign cordon, so the operator must know who set it.
 //!
-//! A node that stays cordoned takes no pods, and Longhorn neither rebuilds nor starts instance managers on it. So a
-//! cordon that nobody says is wanted is a fault; `maint hold` says that it is.
+//! A cordoned node gets no pods, and Longhorn neither rebuilds replicas nor starts instance managers on it. A cordon
+//! therefore fails the check unless `maint hold` marks it as intended.
 
 use super::checks::{checked_nodes, some_of};
 use super::{PassResult, PostCheckInput};
@@ -11,26 +11,26 @@ use crate::facts::{Maintenance, Node, Observation};
 use crate::gates::reading::document;
 use crate::gates::{Draft, GateInput, Read};
 
-/// Whose a cordon is.
+/// The owner of a cordon.
 enum CordonOwner<'a> {
-    /// Of a run of ours that is at work.
+    /// A run in flight.
     Run(&'a Maintenance),
-    /// Of a run of ours that is over.
+    /// A run that has ended.
     Ended(&'a Maintenance),
-    /// Ours, and there is no such record any more.
+    /// A run whose Maintenance no longer exists.
     NoRecord(String),
-    /// Ours, and whose run it was is not known.
+    /// A run that cannot be identified.
     Unknown,
-    /// Of this field manager; none where `managedFields` name nobody.
+    /// Another field manager, or `None` if `managedFields` names none.
     Other(Option<&'a str>),
 }
 
-/// Who has cordoned what.
+/// Checks all cordons.
 pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let Some(checked) = checked_nodes(draft, input) else { return String::new().into() };
     let cordoned: Vec<&Node> = checked.iter().copied().filter(|node| node.is_cordoned()).collect();
     if cordoned.is_empty() {
-        return format!("none of {} nodes is cordoned", checked.len()).into();
+        return format!("0 of {} cordoned", crate::text::count(checked.len(), "node")).into();
     }
     let records = records(draft, request);
     for node in &cordoned {
@@ -40,7 +40,7 @@ pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, i
     format!("cordoned: {}", some_of(&names)).into()
 }
 
-/// The records, where they were read; without their CRD there are none.
+/// The Maintenances, if they were read. Without the CRD, the list is empty.
 fn records<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) -> Option<Vec<&'a Maintenance>> {
     if request.is_dump && matches!(request.facts.maintenances, Observation::NotAsked) {
         return None;
@@ -58,37 +58,38 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
     let by = match &cordoned_by {
         CordonOwner::Other(Some(manager)) => format!("cordoned by {manager}"),
         CordonOwner::Other(None) if node.unschedulable => {
-            "cordoned by somebody whom managedFields do not name".to_owned()
+            "cordoned by an unknown client (no entry in managedFields)".to_owned()
         }
         CordonOwner::Other(None) => format!("cordoned by taint {} only", Node::UNSCHEDULABLE_TAINT),
-        CordonOwner::Run(run) => format!("cordoned by our run {} ({})", run.metadata.name, run.phase),
+        CordonOwner::Run(run) => format!("cordoned by maint run {} ({})", run.metadata.name, run.phase),
         CordonOwner::Ended(run) => {
-            format!("still cordoned by our run {}, which is over ({})", run.metadata.name, run.phase)
+            format!("still cordoned by maint run {}, which has ended ({})", run.metadata.name, run.phase)
         }
-        CordonOwner::NoRecord(uid) => format!("cordoned by a run of ours whose record is gone (uid {uid})"),
-        CordonOwner::Unknown => "cordoned by a run of ours that cannot be told".to_owned(),
+        CordonOwner::NoRecord(uid) => format!("cordoned by maint for a Maintenance that no longer exists (uid {uid})"),
+        CordonOwner::Unknown => "cordoned by maint for an unknown run".to_owned(),
     };
     let evidence = Evidence::new(format!("Node {name}"), "spec.unschedulable", &by, "not cordoned, or on hold");
     if let Some(hold) = active_hold(draft, request, node) {
-        let message = format!("node {name} is {by}, and {} holds it: {}", hold.by, hold.reason);
+        let message = format!("node {name} is {by}, and {} put it on hold: {}", hold.by, hold.reason);
         return draft.warn(Reason::NodeOnHold, message, evidence);
     }
     match cordoned_by {
         CordonOwner::Run(run) => {
-            let message = format!("node {name} is {by}: maint show {} tells how far it is", run.metadata.name);
+            let message = format!("node {name} is {by}: maint show {} shows its progress", run.metadata.name);
             draft.warn(Reason::TargetCordonedByOther, message, evidence);
         }
         CordonOwner::Unknown => draft.unknown(Reason::TargetCordonedByOther, format!("node {name} is {by}"), evidence),
         _ => {
             let message = format!(
-                "node {name} is {by}: it takes no pods and no storage heals on it; a person says kubectl uncordon {name}, or maint hold {name} to keep it so"
+                "node {name} is {by}: it accepts no pods and its storage cannot recover; run kubectl uncordon \
+                 {name}, or maint hold {name} to keep it cordoned"
             );
             draft.block(Reason::TargetCordonedByOther, message, evidence);
         }
     }
 }
 
-/// A cordon is ours if the owner annotation is there and `managedFields` name our field manager.
+/// maint owns a cordon if the owner annotation exists and `managedFields` names maint's field manager.
 fn cordon_owner<'a>(draft: &mut Draft<'_>, node: &'a Node, records: Option<&[&'a Maintenance]>) -> CordonOwner<'a> {
     let manager = node.unschedulable_manager.as_deref();
     let text = node.metadata.annotations.get(ANNOTATION_OWNER);
@@ -103,7 +104,7 @@ fn cordon_owner<'a>(draft: &mut Draft<'_>, node: &'a Node, records: Option<&[&'a
     }
 }
 
-/// The hold of a node that is not over.
+/// The node's hold, unless it has expired.
 fn active_hold(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node) -> Option<Hold> {
     let text = node.metadata.annotations.get(ANNOTATION_HOLD)?;
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");

@@ -1,4 +1,4 @@
-//! Table of what is looked at after power-on: a healthy cluster that each row bends in one place.
+//! Table tests of the post-check. Each row introduces one fault into a healthy cluster.
 
 use std::collections::BTreeSet;
 
@@ -64,17 +64,17 @@ fn healthy_cluster_passes_with_a_message_per_check() {
     let is_off = |id: &&str| GATES.iter().any(|gate| gate.id.as_str() == *id && gate.default_policy == Policy::Off);
     let reported: BTreeSet<&str> = found.lines.iter().map(|line| line.id).collect();
     let expected: BTreeSet<&str> = ids().into_iter().filter(|id| !is_off(id)).collect();
-    assert_eq!(reported, expected, "a line for each that is asked");
+    assert_eq!(reported, expected, "one result per enabled check");
     assert!(found.summary().is_none() && found.skipped.is_empty());
     for (id, part) in [
         ("nodes-ready", "all 3 nodes are Ready"),
         ("control-plane", "3 etcd voters are healthy"),
         ("kubelet-reachability", "all 9 paths from 3 API servers to the kubelets are whole"),
         ("nodes", "3 nodes: worker1, worker2, worker3"),
-        ("daemon-sets", "all 1 DaemonSets have a Ready pod on each of their nodes (3 pods)"),
-        ("cordons", "none of 3 nodes is cordoned"),
-        ("clocks", "our clock and those of the nodes agree"),
-        ("boots", "3 of 3 nodes booted since they were last found good: worker1, worker2, worker3"),
+        ("daemon-sets", "1 DaemonSet Ready on every scheduled node (3 pods)"),
+        ("cordons", "0 of 3 nodes cordoned"),
+        ("clocks", "maint's clock agrees with the nodes' clocks"),
+        ("boots", "3 of 3 nodes on an unverified boot: worker1, worker2, worker3"),
     ] {
         assert!(line(&found, id).message.contains(part), "{id}: {}", line(&found, id).message);
     }
@@ -179,40 +179,41 @@ fn each_fault_is_reported_by_its_check() {
             "has 2 of 3 pods Ready",
         ),
         (
-            "nobody has counted since the last change",
+            "a DaemonSet's status is stale",
             |w| w.of(SourceId::DaemonSets).push(daemon_set("agent", 3, 3, (4, 3))),
             AS_IT_IS,
             "daemon-sets",
             Unknown,
             Reason::ObservationStale,
-            "older than its last change",
+            "has not observed the latest change",
         ),
         (
-            "whoever counts is away",
+            "the controller manager is down",
             |w| w.named(SourceId::Leases, "kube-controller-manager")["spec"]["renewTime"] = json!(ago(400)),
             AS_IT_IS,
             "daemon-sets",
             Unknown,
             Reason::ObservationStale,
-            "the controller manager renewed its Lease 400 s ago",
+            "the controller manager's Lease is stale (last renewed: 6m40s ago)",
         ),
         (
-            "cordoned by somebody with kubectl",
+            "cordoned with kubectl",
             |w| cordoned(w, Some("kubectl-cordon"), json!({})),
             AS_IT_IS,
             "cordons",
             Block,
             Reason::TargetCordonedByOther,
-            "node worker2 is cordoned by kubectl-cordon: it takes no pods and no storage heals on it; a person says kubectl uncordon worker2, or maint hold worker2",
+            "node worker2 is cordoned by kubectl-cordon: it accepts no pods and its storage cannot recover; run \
+             kubectl uncordon worker2, or maint hold worker2",
         ),
         (
-            "cordoned by nobody that is named",
+            "cordoned without a field manager",
             |w| cordoned(w, None, json!({})),
             AS_IT_IS,
             "cordons",
             Block,
             Reason::TargetCordonedByOther,
-            "node worker2 is cordoned by somebody whom managedFields do not name",
+            "node worker2 is cordoned by an unknown client (no entry in managedFields)",
         ),
         (
             "cordoned and on hold",
@@ -221,10 +222,10 @@ fn each_fault_is_reported_by_its_check() {
             "cordons",
             Warn,
             Reason::NodeOnHold,
-            "node worker2 is cordoned by kubectl-cordon, and anna holds it: disk swap",
+            "node worker2 is cordoned by kubectl-cordon, and anna put it on hold: disk swap",
         ),
         (
-            "our annotation on a cordon of somebody else",
+            "maint's annotation on a foreign cordon",
             |w| {
                 cordoned_by_maint(w);
                 w.named(SourceId::Nodes, "worker2")["metadata"]["managedFields"][0]["manager"] =
@@ -237,7 +238,7 @@ fn each_fault_is_reported_by_its_check() {
             "cordoned by kubectl-cordon",
         ),
         (
-            "our cordon, its run at work",
+            "maint's cordon, run in flight",
             |w| {
                 cordoned_by_maint(w);
                 record(w, "Verifying");
@@ -246,10 +247,10 @@ fn each_fault_is_reported_by_its_check() {
             "cordons",
             Warn,
             Reason::TargetCordonedByOther,
-            "node worker2 is cordoned by our run worker2-abcde (Verifying): maint show worker2-abcde",
+            "node worker2 is cordoned by maint run worker2-abcde (Verifying): maint show worker2-abcde",
         ),
         (
-            "our cordon, its run over",
+            "maint's cordon, run ended",
             |w| {
                 cordoned_by_maint(w);
                 record(w, "Failed");
@@ -258,19 +259,19 @@ fn each_fault_is_reported_by_its_check() {
             "cordons",
             Block,
             Reason::TargetCordonedByOther,
-            "node worker2 is still cordoned by our run worker2-abcde, which is over (Failed)",
+            "node worker2 is still cordoned by maint run worker2-abcde, which has ended (Failed)",
         ),
         (
-            "our cordon, its record gone",
+            "maint's cordon, Maintenance deleted",
             cordoned_by_maint,
             AS_IT_IS,
             "cordons",
             Block,
             Reason::TargetCordonedByOther,
-            "node worker2 is cordoned by a run of ours whose record is gone (uid uid-run)",
+            "node worker2 is cordoned by maint for a Maintenance that no longer exists (uid uid-run)",
         ),
         (
-            "our clock is behind",
+            "maint's clock is behind",
             |w| {
                 for name in NODES {
                     w.named(SourceId::Leases, name)["spec"]["renewTime"] = json!(ago(-90));
@@ -333,20 +334,22 @@ fn unselected_workers_are_skipped() {
     let named = |names: &[&str]| -> Vec<String> { names.iter().map(|&name| name.to_owned()).collect() };
     let all = check(&case, &[], false);
     assert_eq!((line(&all, "nodes-ready").status, line(&all, "cordons").status), (Status::Block, Status::Block));
-    // worker1 is a control-plane node, and judged although nobody named it.
+    // worker1 is a control-plane node, so it is checked although it was not named.
     let some = check(&case, &named(&["worker2"]), false);
     assert_eq!((line(&some, "nodes-ready").status, line(&some, "cordons").status), (Status::Pass, Status::Pass));
-    assert_eq!(line(&some, "nodes").message, "2 of 3 nodes are judged: worker1, worker2");
+    assert_eq!(line(&some, "nodes").message, "2 of 3 nodes checked: worker1, worker2");
     let missing = check(&case, &named(&["worker2", "worker9"]), false);
     assert_eq!((missing.verdict, line(&missing, "nodes").reason), (Verdict::Blocked, Reason::TargetNotFound));
-    assert!(line(&missing, "nodes").message.contains("there is no node worker9; there are: worker1, worker2, worker3"));
+    assert!(
+        line(&missing, "nodes").message.contains("node worker9 not found; existing nodes: worker1, worker2, worker3")
+    );
     case.facts.daemon_sets = crate::gates::testing::good(&[daemon_set("agent", 2, 3, (1, 1))]);
     (case.settings.limits.ignore_nodes, case.settings.limits.max_unavailable) = (named(&["worker3"]), 5);
-    assert_eq!(line(&check(&case, &[], false), "daemon-sets").status, Status::Warn, "its pod is not missed");
+    assert_eq!(line(&check(&case, &[], false), "daemon-sets").status, Status::Warn, "its missing pod is excused");
     assert_eq!(
         line(&check(&case, &named(&["worker3"]), false), "nodes-ready").status,
         Status::Block,
-        "who is named is judged"
+        "a named node is checked"
     );
 }
 

@@ -1,4 +1,4 @@
-//! Another time for what goes by the clock. Facts of the cluster stay those of now.
+//! Evaluates the time-dependent gates at another time. The cluster facts stay the current ones.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -6,17 +6,17 @@ use crate::api::{Finding, GateId};
 use crate::facts::{Facts, Item, Lease, Listed, Observation};
 use crate::gates::{GateInput, spec_of};
 
-/// The gates that are asked for another time: windows, halts and holds. What the others see is the cluster, and of that
-/// nobody knows how it will be.
+/// The gates that can be evaluated at another time: windows, the halt and holds. All others depend on cluster state,
+/// which cannot be predicted.
 pub const TIME_DEPENDENT_GATES: &[GateId] = &[GateId::Control, GateId::Window];
 
-/// Asks these gates as if it were `at`, and puts their answers in place.
+/// Evaluates these gates at time `at` and replaces their findings.
 pub(super) fn reevaluate_at(findings: &mut [Finding], input: &GateInput<'_>, at: Timestamp) {
     let by = at.duration_since(input.now);
     let facts = shift_facts(input.facts, by);
     let then = GateInput { facts: &facts, now: at, ..*input };
     for mut finding in TIME_DEPENDENT_GATES.iter().filter_map(|gate| spec_of(*gate)?.evaluate(&then)) {
-        // It rests on what was seen now.
+        // The finding is still based on current observations.
         finding.observed_at = finding.observed_at.and_then(|observed| observed.checked_sub(by).ok());
         if let Some(old) = findings.iter_mut().find(|old| old.gate == finding.gate) {
             *old = finding;
@@ -24,8 +24,8 @@ pub(super) fn reevaluate_at(findings: &mut [Finding], input: &GateInput<'_>, at:
     }
 }
 
-/// What these gates read, as if all of it had been seen, and every heartbeat had come, so much later: that nodes went on
-/// renewing their Leases says nothing about windows.
+/// The facts that these gates read, with observation times and Lease renewals shifted by `by`, so that they do not
+/// appear stale.
 fn shift_facts(facts: &Facts, by: SignedDuration) -> Facts {
     let mut leases = shift_observation(&facts.leases, by);
     if let Observation::Known { value, .. } = &mut leases {

@@ -1,4 +1,4 @@
-//! Who comes next: the nodes that wish a reboot, in the order in which runs wait for each other.
+//! Lists the nodes with a reboot request, in the order in which their runs would start.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -14,23 +14,23 @@ use crate::plan::{QueueKey, annotated_nodes, queue_key};
 pub struct Candidate {
     /// The node.
     pub node: String,
-    /// Who or what wishes it, for people; none where nothing does.
+    /// A description of the request, if there is one.
     pub request: Option<String>,
-    /// The record, where one is written down.
+    /// The name of the Maintenance, if it exists.
     pub record: Option<String>,
-    /// Since when it waits.
+    /// When the request was created.
     pub since: Option<Timestamp>,
-    /// A person's wish: it waits for nobody's turn.
+    /// A manual request, which is not queued.
     pub manual: bool,
 }
 
-/// A run that is at work.
+/// A run in flight.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InFlight {
     /// The node.
     pub node: String,
-    /// The record.
+    /// The name of the Maintenance.
     pub record: String,
     /// Its phase.
     pub phase: Lenient<Phase>,
@@ -42,20 +42,20 @@ impl InFlight {
     }
 }
 
-/// Who comes next.
+/// The nodes that are next for maintenance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidates {
-    /// In order. Those that wish a reboot; all nodes where none does, or where that is not known.
+    /// The nodes with a request, in order. All nodes if there are no known requests.
     pub nodes: Vec<Candidate>,
-    /// Whether they wish it.
+    /// Whether these nodes have requests.
     pub requested: bool,
-    /// Why it is not known who wishes a reboot.
+    /// Why the requests are unknown, if so.
     pub unknown: Option<String>,
-    /// What is at work already.
+    /// The runs in flight.
     pub in_flight: Vec<InFlight>,
 }
 
-/// The nodes in the order in which they would be taken. `all` are the nodes that there are.
+/// The nodes in the order in which they would be maintained. `all` names every node.
 #[must_use]
 pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
     let (waiting, in_flight, unknown) = match records(&input.facts.maintenances, input.now) {
@@ -65,7 +65,7 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
             let bad = items.iter().find_map(|item| if let Item::Malformed(bad) = item { Some(bad) } else { None });
             let waiting = good().filter(|one| one.phase == Phase::Pending).collect();
             let in_flight = good().filter(|one| one.in_flight()).map(InFlight::of).collect();
-            (waiting, in_flight, bad.map(|bad| format!("{} could not be understood, and may come first", bad.object)))
+            (waiting, in_flight, bad.map(|bad| format!("{} is malformed and may be ahead in the queue", bad.object)))
         }
     };
     let mut nodes: Vec<Candidate> = waiting.into_iter().map(from_maintenance).collect();
@@ -89,16 +89,16 @@ fn from_maintenance(record: &Maintenance) -> Candidate {
     }
 }
 
-/// Wishes that are seen on nodes and have no record yet: it is written a moment later, and is the youngest then.
+/// Requests in node annotations that have no Maintenance yet. It will be created shortly and be the newest.
 fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
     let annotated = annotated_nodes(input.facts);
     let known = |name: &str| known.iter().any(|one| one.node == name) || in_flight.iter().any(|run| run.node == name);
     let request = |node: &crate::facts::Node| {
         let name = node.metadata.name.as_str();
         let by = if annotated.contains(name) {
-            "annotated, no record yet"
+            "annotated, no Maintenance yet"
         } else if node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS) {
-            "kured's annotation, no record yet"
+            "kured's annotation, no Maintenance yet"
         } else {
             return None;
         };
@@ -111,10 +111,11 @@ fn without_request(name: &str) -> Candidate {
     Candidate { node: name.to_owned(), request: None, record: None, since: None, manual: false }
 }
 
-/// A person's wishes first, since they wait for nobody; the rest as runs wait for each other.
+/// Sorts manual requests first, because they are not queued, and the rest in queue order.
 fn sort_key<'a>(input: &Input<'_>, one: &'a Candidate) -> (bool, QueueKey<'a>) {
     let name = one.record.as_ref().unwrap_or(&one.node);
-    // Only a wish without a record is as young as now; a record without an age is the oldest, as for a run.
+    // A request without a Maintenance counts as created now. A Maintenance without a creation time is the oldest, as in
+    // the queue.
     let since = if one.record.is_some() { one.since } else { Some(input.now) };
     (!one.manual, queue_key(&one.node, since, name, input.leader))
 }

@@ -1,4 +1,4 @@
-//! When a run would begin.
+//! Determines when a run would start.
 
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
@@ -8,36 +8,36 @@ use crate::api::{Finding, GateId, Trigger};
 use crate::config::{Mode, Settings};
 use crate::windows::{self, Occurrence, WindowState, local_and_utc, next_occurrences};
 
-/// Openings that are looked through for one with room for a run.
+/// Number of window occurrences to search for one that is long enough.
 const MAX_OCCURRENCES: u8 = 14;
 
 crate::api::names! {
-    /// When a run would begin.
+    /// When a run would start.
     Begin, "begin", {
-        /// Now, as far as windows say.
+        /// The windows allow a start now.
         Now = "now",
         /// In a window that is not open yet.
         Window = "window",
-        /// Never: no window lets it.
+        /// Never, because no window allows it.
         Never = "never",
     }
 }
 
-/// When a run would begin, as far as windows and mode say.
+/// When a run would start, based on the windows and the mode.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StartTime {
-    /// In short.
+    /// The category.
     pub when: Begin,
-    /// It begins without a person: false in mode `observe`.
+    /// Whether it starts without an operator. False in mode `observe`.
     pub by_itself: bool,
-    /// The opening that it begins in: window and day.
+    /// The window occurrence in which it starts: window name and date.
     pub opening: Option<String>,
-    /// The earliest instant.
+    /// The earliest start.
     pub at: Option<Timestamp>,
-    /// The last instant at which it may begin in that opening.
+    /// The latest start in that window occurrence.
     pub latest_start: Option<Timestamp>,
-    /// A sentence.
+    /// A description for users.
     pub message: String,
 }
 
@@ -50,23 +50,23 @@ impl StartTime {
 pub(super) fn start_time(input: &Input<'_>, trigger: Trigger, findings: &[Finding]) -> StartTime {
     let at = input.at.unwrap_or(input.now);
     if trigger == Trigger::Manual {
-        let message = "at once when the gates agree: a person's run is bound by no window".to_owned();
+        let message = "as soon as the gates pass: windows do not apply to manual runs".to_owned();
         return StartTime { at: Some(at), by_itself: false, ..StartTime::of(Begin::Now, message) };
     }
     let settings = input.settings;
     if settings.windows.is_empty() {
-        let message = "never by itself: no window is configured".to_owned();
+        let message = "never automatically: no window is configured".to_owned();
         return StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) };
     }
     let mut begins = in_windows(settings, at, is_window_blocked(findings));
     if settings.mode == Mode::Observe {
         begins.by_itself = false;
-        begins.message = format!("{}; but mode is observe, in which nothing starts by itself", begins.message);
+        begins.message = format!("{}; however, nothing starts automatically in mode observe", begins.message);
     }
     begins
 }
 
-/// Whether the present opening is closed to this node: full, over for tonight, or with no room left.
+/// Whether the current window is closed to this node: it is full, has ended or has too little time left.
 fn is_window_blocked(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks())
 }
@@ -80,7 +80,7 @@ fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
     if let Some(open) = open.as_ref().filter(|open| !blocked && at <= open.latest_start) {
         let zone = &open.opening.zone;
         let message = format!(
-            "when the gates agree: window {} is open, for starts until {}",
+            "when the gates pass: window {} is open, latest start {}",
             open.opening.window,
             local_and_utc(open.latest_start, zone)
         );
@@ -91,7 +91,7 @@ fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
             ..StartTime::of(Begin::Now, message)
         };
     }
-    // Windows that touch are one stretch: what counts is the room at the start of the opening.
+    // Adjacent windows form one period, so check the time left from the start of the occurrence.
     let with_room = |opening: Occurrence| match windows::state(&settings.windows, expected, opening.starts_at) {
         WindowState::Open(open) if open.latest_start >= opening.starts_at => Some((opening, open.latest_start)),
         _ => None,
@@ -99,7 +99,7 @@ fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
     match next_occurrences(&settings.windows, at, MAX_OCCURRENCES).into_iter().find_map(with_room) {
         Some((opening, latest)) => {
             let message = format!(
-                "not before {}, when window {} opens, for starts until {}",
+                "not before {}, when window {} opens; latest start {}",
                 local_and_utc(opening.starts_at, &opening.zone),
                 opening.window,
                 local_and_utc(latest, &opening.zone)
@@ -112,9 +112,9 @@ fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
             }
         }
         None => {
-            let seconds = settings.expected_duration_seconds;
+            let duration = crate::text::duration(settings.expected_duration_seconds);
             let message =
-                format!("never by itself: no window is as long as the {seconds} s that a run is expected to take");
+                format!("never automatically: no window is as long as the expected run duration ({duration})");
             StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) }
         }
     }

@@ -1,13 +1,12 @@
-//! What a run would do, step by step.
+//! Describes the steps that a run would take.
 
 use serde::Serialize;
 
 use super::Drain;
 use crate::api::{Action, Phase, Strategy};
 use crate::config::Settings;
-use crate::drain::length;
 use crate::gates::GateInput;
-use crate::text::count;
+use crate::text::{count, duration};
 
 /// One step of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -15,18 +14,18 @@ use crate::text::count;
 pub struct Step {
     /// The phase.
     pub phase: Phase,
-    /// What is done in it.
+    /// What happens in the phase.
     pub what: String,
-    /// Seconds that it may take.
+    /// The timeout in seconds.
     pub limit_seconds: Option<i64>,
-    /// What follows if it takes longer.
+    /// What happens on timeout.
     pub late: Option<&'static str>,
 }
 
 /// Before commit.
-const ROLLS_BACK: &str = "else everything is put back";
+const ROLLS_BACK: &str = "on timeout, roll back";
 /// After commit.
-const HELD: &str = "else the node is held, cordoned, and a person is told";
+const HELD: &str = "on timeout, hold the run with the node cordoned and notify";
 
 pub(super) fn steps(
     settings: &Settings,
@@ -42,31 +41,32 @@ pub(super) fn steps(
         limit_seconds: limit,
         late: limit.map(|_| late),
     };
-    let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, and the end of what was done" };
+    let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, with the action finished" };
     vec![
         step(Phase::Cordoning, cordon(input, action), Some(run.handover_timeout_seconds), ROLLS_BACK),
         match input.strategy {
             Strategy::Drain => {
                 step(Phase::Draining, describe_drain(drain), Some(run.drain_timeout_seconds), ROLLS_BACK)
             }
-            Strategy::CordonOnly => step(Phase::Draining, "evict no pod".to_owned(), None, ROLLS_BACK),
+            Strategy::CordonOnly => step(Phase::Draining, "evict no pods".to_owned(), None, ROLLS_BACK),
         },
         step(
             Phase::Acting,
             format!(
-                "ask all gates anew, then {}; once that has begun nothing is undone",
+                "evaluate all gates again, then {}; there is no rollback once this starts",
                 describe_action(settings, node, action)
             ),
             Some(run.handover_timeout_seconds),
-            "if it has not begun by then everything is put back",
+            "if it has not started in time, roll back",
         ),
         step(Phase::Returning, format!("wait for {node} to be {comes_back}"), Some(run.return_timeout_seconds), HELD),
         step(
             Phase::Verifying,
             format!(
-                "prove it: every API server reaches its kubelet, {} sweeps in a row; its DaemonSets are back{}",
-                run.sweeps,
-                if input.settings.canary.enabled { "; a canary there gets answers from DNS" } else { "" }
+                "verify that every API server reaches its kubelet for {} and that its DaemonSet pods are \
+                     Ready{}",
+                crate::text::count(run.sweeps, "consecutive sweep"),
+                if input.settings.canary.enabled { "; check DNS from a canary pod on the node" } else { "" }
             ),
             Some(run.verify_timeout_seconds),
             HELD,
@@ -75,61 +75,63 @@ pub(super) fn steps(
         step(
             Phase::Settling,
             format!(
-                "wait until the cluster is whole, for {} s on end; only then the next node",
-                run.settle_for_seconds
+                "wait until the cluster has been healthy for {} before the next node starts",
+                crate::text::duration(run.settle_for_seconds)
             ),
             Some(run.settle_timeout_seconds),
-            "without progress it is held, and a person is told",
+            "on timeout without progress, hold the run and notify",
         ),
     ]
 }
 
-/// It is unschedulable already, by whomever.
+/// Whether the node is already unschedulable, regardless of who cordoned it.
 fn is_cordoned(input: &GateInput<'_>) -> bool {
     input.facts.nodes.good().any(|node| node.metadata.name == input.target && node.unschedulable)
 }
 
 fn cordon(input: &GateInput<'_>, action: Option<Action>) -> String {
     let node = input.target;
-    let already = if is_cordoned(input) { " (it is cordoned already)" } else { "" };
+    let already = if is_cordoned(input) { " (already cordoned)" } else { "" };
     let lock = match action {
-        Some(Action::Pod | Action::External) => "; where kured is installed, hold its lock meanwhile",
+        Some(Action::Pod | Action::External) => "; hold kured's lock during the run, if kured is installed",
         Some(Action::Kured) | None => "",
     };
     format!("cordon {node}{already}{lock}")
 }
 
 fn describe_drain(drain: Option<&Drain>) -> String {
-    let Some(Drain::Planned(plan)) = drain else { return "evict its pods: which ones is not known".to_owned() };
+    let Some(Drain::Planned(plan)) = drain else { return "evict its pods (cannot determine which)".to_owned() };
     let pods = count(plan.planned(), "pod");
     if !plan.never.is_empty() {
         let all = plan.planned() + plan.never.len();
-        return format!("evict its pods, in vain: {} of {all} can never go", plan.never.len());
+        return format!("the drain would fail: {} of {} can never be evicted", plan.never.len(), count(all, "pod"));
     }
     match (plan.planned(), plan.estimate_seconds) {
-        (0, _) => "evict no pod: none has to go".to_owned(),
+        (0, _) => "no pods to evict".to_owned(),
         (_, Some(seconds)) => {
-            format!("evict {pods} in {}, about {}", count(plan.waves.len(), "wave"), length(seconds))
+            format!("evict {pods} in {}, about {}", count(plan.waves.len(), "wave"), duration(seconds))
         }
-        (_, None) if !plan.unknown.is_empty() => format!("evict {pods}: whether they may go is not known"),
-        (_, None) => format!("evict {pods}, and wait for the budgets that allow none now"),
+        (_, None) if !plan.unknown.is_empty() => {
+            format!("evict {pods}; it is unknown whether the evictions are allowed")
+        }
+        (_, None) => format!("evict {pods}, waiting for budgets that currently allow no disruption"),
     }
 }
 
 fn describe_action(settings: &Settings, node: &str, action: Option<Action>) -> String {
     match action {
-        Some(Action::Kured) => format!("let kured reboot {node}, once, when it asks after the cordon"),
-        Some(Action::Pod) => format!("run `{}` on {node} by a pod", settings.action.pod.command.join(" ")),
+        Some(Action::Kured) => format!("allow kured to reboot {node} once, when it queries maint after the cordon"),
+        Some(Action::Pod) => format!("run `{}` in a pod on {node}", settings.action.pod.command.join(" ")),
         Some(Action::External) => {
-            format!("let the command of `maint run` begin, or you: then say `maint done`; nobody else touches {node}")
+            format!("start the `maint run` command, or wait for you to maintain {node} and run `maint done`")
         }
-        None => format!("nobody could make {node} go down"),
+        None => format!("fail, because no action is available to reboot {node}"),
     }
 }
 
 fn uncordon(input: &GateInput<'_>) -> String {
     if is_cordoned(input) {
-        format!("leave the cordon of {} to who set it", input.target)
+        format!("leave the existing cordon on {}", input.target)
     } else {
         format!("uncordon {}", input.target)
     }

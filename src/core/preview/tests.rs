@@ -1,4 +1,4 @@
-//! Previews of a cluster of three nodes, healthy but for what each row says.
+//! Previews of a three-node cluster that is healthy except for each row's change.
 
 use serde_json::{Value, json};
 
@@ -51,7 +51,7 @@ fn record(node: &str, trigger: &str, phase: &str, created: &str) -> Value {
     })
 }
 
-/// The healthy world with one pod of a Deployment on `worker2`, bent.
+/// A healthy cluster with one Deployment pod on `worker2`, changed by `mutate`.
 fn world(mutate: impl FnOnce(&mut World)) -> World {
     let mut world = World::healthy().with_kured();
     world.of(SourceId::TargetPods).push(web());
@@ -65,7 +65,7 @@ fn input<'a>(case: &'a Case, settings: &'a Settings) -> Input<'a> {
 
 fn preview_of(settings: &Settings, mutate: impl FnOnce(&mut World)) -> Preview {
     let case = world(mutate).case();
-    node(&input(&case, settings), "worker2").expect("a scope that there is")
+    node(&input(&case, settings), "worker2").expect("a configured scope")
 }
 
 fn blocking_reasons(preview: &Preview) -> Vec<Reason> {
@@ -99,13 +99,13 @@ fn each_outcome_has_its_verdict_and_its_reason() {
     let budgets = |budget: Value| move |world: &mut World| world.of(SourceId::PodDisruptionBudgets).push(budget);
     let rows: Vec<(&str, Preview, Verdict, Vec<Reason>)> = vec![
         (
-            "held by a budget now: the drain waits for it",
+            "a budget blocks now: the drain waits for it",
             preview_of(&settings, budgets(budget(2, 2, 3))),
             Verdict::Clear,
             vec![],
         ),
         (
-            "never drains: a budget for ever",
+            "never drains: a budget blocks permanently",
             preview_of(&settings, budgets(budget(1, 1, 1))),
             Verdict::Blocked,
             vec![Reason::DisruptionBudgetPermanent],
@@ -120,7 +120,7 @@ fn each_outcome_has_its_verdict_and_its_reason() {
             vec![Reason::TooManyUnavailable],
         ),
         (
-            "at work already",
+            "already in flight",
             preview_of(&settings, |world| {
                 world.of(SourceId::Maintenances).push(record("worker2", "manual", "Draining", "01:00:00"));
             }),
@@ -167,8 +167,8 @@ fn unreadable_source_is_unknown_not_empty() {
     let mut case = world(|_| {}).case();
     case.facts.replica_sets = failed();
     let preview = node(&input(&case, &settings), "worker2").expect("a scope");
-    assert_eq!(preview.verdict, Verdict::Clear, "a warning that cannot be given stops nothing");
-    assert_eq!(preview.unread, ["which ReplicaSets have one replica, or all of them here: no file in the dump"]);
+    assert_eq!(preview.verdict, Verdict::Clear, "an unavailable warning does not block");
+    assert_eq!(preview.unread, ["which ReplicaSets have all their replicas on this node: no file in the dump"]);
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn another_time_affects_only_time_dependent_gates() {
         ),
         ("the halt is over", at(&halted, "2026-12-07T00:45:00Z"), Verdict::Clear, vec![], Begin::Now),
         (
-            "a sick node stays sick",
+            "an unhealthy node stays unhealthy",
             at(&unhealthy, "2026-12-07T00:30:00Z"),
             Verdict::Blocked,
             vec![Reason::TooManyUnavailable],
@@ -230,25 +230,17 @@ fn another_time_affects_only_time_dependent_gates() {
         assert_eq!((preview.verdict, blocking_reasons(&preview)), (verdict, reasons), "{row}");
         assert_eq!(preview.begins.when, begin, "{row}: {}", preview.begins.message);
         let observed = preview.findings.iter().filter_map(|finding| finding.observed_at).max();
-        assert!(observed.is_none_or(|observed| observed <= now()), "{row}: nothing was seen later than now");
+        assert!(observed.is_none_or(|observed| observed <= now()), "{row}: no observation is later than now");
     }
 }
 
 #[test]
 fn start_time_for_each_trigger_and_mode() {
     let observe = NIGHT.replace("auto", "observe");
-    // A file that says so is refused; what is taken on later need not be.
+    // A configuration file with this value is rejected, but settings that are adopted later might not be.
     let short = Settings { expected_duration_seconds: 7201, ..settings(NIGHT) };
     let rows: Vec<(&str, Settings, bool, &str, Begin, bool, &str)> = vec![
-        (
-            "open",
-            settings(NIGHT),
-            false,
-            "2026-11-30T02:00:00Z",
-            Begin::Now,
-            true,
-            "when the gates agree: window night",
-        ),
+        ("open", settings(NIGHT), false, "2026-11-30T02:00:00Z", Begin::Now, true, "when the gates pass: window night"),
         (
             "no room left",
             settings(NIGHT),
@@ -258,8 +250,8 @@ fn start_time_for_each_trigger_and_mode() {
             true,
             "not before Mon 2026-12-07 00:30 UTC",
         ),
-        ("observe", settings(&observe), false, "2026-11-30T02:00:00Z", Begin::Now, false, "when the gates agree"),
-        ("a person", settings(NIGHT), true, "2026-12-01T00:00:00Z", Begin::Now, false, "at once when the gates agree"),
+        ("observe", settings(&observe), false, "2026-11-30T02:00:00Z", Begin::Now, false, "when the gates pass"),
+        ("manual", settings(NIGHT), true, "2026-12-01T00:00:00Z", Begin::Now, false, "as soon as the gates pass"),
         (
             "no window",
             settings("mode = \"auto\"\n"),
@@ -267,7 +259,7 @@ fn start_time_for_each_trigger_and_mode() {
             "2026-12-01T00:00:00Z",
             Begin::Never,
             false,
-            "never by itself: no window",
+            "never automatically: no window",
         ),
         (
             "windows too short",
@@ -276,7 +268,7 @@ fn start_time_for_each_trigger_and_mode() {
             "2026-11-30T02:00:00Z",
             Begin::Never,
             false,
-            "never by itself: no window is as long",
+            "never automatically: no window is as long",
         ),
     ];
     for (row, settings, manual, time, when, by_itself, message) in rows {
@@ -302,7 +294,7 @@ fn pending_maintenance_sets_action_and_strategy() {
     assert_eq!(preview.request.as_deref(), Some("worker2-010000"));
     let other = Input { scope: Some("power-off"), ..input(&case, &settings) };
     let preview = node(&other, "worker2").expect("a scope");
-    assert_eq!((preview.request, preview.trigger), (None, Trigger::Unattended), "another scope is another wish");
+    assert_eq!((preview.request, preview.trigger), (None, Trigger::Unattended), "another scope is another request");
 }
 
 #[test]
@@ -359,13 +351,13 @@ fn candidates_are_in_queue_order() {
         ("the oldest first", three(), None, (true, "worker2 worker1 worker3", 0)),
         ("the leader's node last", three(), Some("worker2"), (true, "worker1 worker3 worker2", 0)),
         (
-            "a person waits for nobody",
+            "a manual request is first",
             [three(), vec![request("worker4", "manual", "01:09:00")]].concat(),
             None,
             (true, "worker4 worker2 worker1 worker3", 0),
         ),
         (
-            "what is at work or over wishes nothing",
+            "runs in flight or ended are not requests",
             vec![
                 record("worker1", "unattended", "Draining", "01:00:00"),
                 record("worker2", "unattended", "Succeeded", "01:00:00"),
@@ -390,7 +382,7 @@ fn request_without_a_maintenance_is_the_newest() {
     .case();
     let found = candidates(&input(&case, &settings), &[]);
     let requests: Vec<String> = found.nodes.iter().map(|one| one.request.clone().unwrap_or_default()).collect();
-    assert_eq!(requests, ["worker3-005900, unattended", "annotated, no record yet"]);
+    assert_eq!(requests, ["worker3-005900, unattended", "annotated, no Maintenance yet"]);
 }
 
 #[test]
@@ -401,11 +393,11 @@ fn unreadable_maintenances_make_the_order_unknown() {
     odd["spec"]["nodeName"] = json!(7);
     let case = world(|world| world.of(SourceId::Maintenances).push(odd)).case();
     let found = candidates(&input(&case, &settings), &all);
-    assert!(found.unknown.is_some_and(|why| why.contains("could not be understood")));
+    assert!(found.unknown.is_some_and(|why| why.contains("is malformed")));
     let mut case = world(|_| {}).case();
     case.facts.maintenances = Observation::NotAsked;
     let found = candidates(&input(&case, &settings), &all);
-    assert_eq!(found.unknown.as_deref(), Some("the records were not asked for"));
+    assert_eq!(found.unknown.as_deref(), Some("the Maintenances were not read"));
     case.facts.maintenances = Observation::Absent { at: now() };
-    assert_eq!(candidates(&input(&case, &settings), &all).unknown, None, "no such kind: no records");
+    assert_eq!(candidates(&input(&case, &settings), &all).unknown, None, "without the CRD there are no Maintenances");
 }

@@ -1,13 +1,11 @@
-//! The table of rights as YAML for kubectl: a role and a binding for each account and place.
+//! Renders the RBAC table as YAML, with one role and binding for each account and scope.
 
 use super::{Account, DeployComponent, Permission, RbacScope, RuleTarget, permissions};
 
-const HEAD: &str = "\
-# Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
-";
+const HEAD: &str = "# Generated from src/core/api/rbac by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.\n";
 const RBAC: &str = "rbac.authorization.k8s.io";
 
-/// The roles and bindings of one folder.
+/// Renders the roles and bindings of one component.
 pub(super) fn text(component: DeployComponent) -> String {
     let grants: Vec<Permission> =
         permissions().into_iter().filter(|permission| permission.component == component).collect();
@@ -51,7 +49,7 @@ fn role(account: Account, scope: RbacScope, permissions: &[&Permission]) -> Stri
         }
         let alike: Vec<&Permission> =
             permissions.iter().copied().filter(|other| can_merge(permission, other)).collect();
-        // One comment for rules that follow each other and have the same reason.
+        // Consecutive rules with the same reason share one comment.
         if last_comment != permission.why {
             text.push_str(&format_comment(permission.why));
             last_comment = permission.why;
@@ -66,7 +64,7 @@ fn format_comment(why: &str) -> String {
     format!("  # {why}\n")
 }
 
-/// Whether two rights make one rule.
+/// Whether two permissions can be merged into one rule.
 fn can_merge(one: &Permission, other: &Permission) -> bool {
     let same_kind = match (one.target, other.target) {
         (

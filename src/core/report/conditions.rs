@@ -1,11 +1,11 @@
-//! The conditions of a record: kstatus' three and our own, derived from its phase in one place.
+//! Derives the conditions of a Maintenance from its status: the three kstatus conditions and maint's own.
 
 use jiff::Timestamp;
 
 use crate::api::record::{ConditionRecord, MaintenanceStatus};
 use crate::api::{GateId, Outcome, Phase, Status, Strategy, Time};
 
-/// Sets every condition that we own; the transition time moves only when the status does.
+/// Sets every condition that maint owns. A transition time changes only with the condition's status.
 pub(crate) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
     let phase: Phase = status.phase.get().unwrap_or(Phase::Held);
     let rows: [(&str, &str); 8] = [
@@ -60,8 +60,8 @@ fn rebooted(status: &MaintenanceStatus) -> bool {
     node.is_some_and(|node| !node.boot_id_after.is_empty() && node.boot_id_after != node.boot_id_before)
 }
 
-/// Whether the gates let it go on. A run that was put back keeps no word of gates that it may never have asked: False
-/// where they are why, else Unknown.
+/// The `GatesPassed` status. A run that was rolled back may never have evaluated some gates, so it is False if gates
+/// caused the rollback and Unknown otherwise.
 fn gates_passed(phase: Phase, status: &MaintenanceStatus) -> &'static str {
     let before = matches!(phase, Phase::BackingOut | Phase::Failed | Phase::Cancelled) && status.committed_at.is_none();
     let by_gates =
@@ -75,7 +75,7 @@ fn gates_passed(phase: Phase, status: &MaintenanceStatus) -> &'static str {
     }
 }
 
-/// Held says what its findings say: a node that is not back was not asked.
+/// The `KubeletReachable` status. In Held it follows the findings, because a node that has not returned was not probed.
 fn reachable(phase: Phase, status: &MaintenanceStatus) -> &'static str {
     let broken = status.findings.iter().any(|finding| {
         finding.gate == GateId::KubeletReachability.as_str()
@@ -123,18 +123,18 @@ mod tests {
         // Ready, Reconciling, Stalled, GatesPassed, Drained, Rebooted, KubeletReachable, Settled
         #[rustfmt::skip]
         let rows: Vec<(&str, MaintenanceStatus, &str)> = vec![
-            ("a wish", status("Pending", ""), "F T F F ? F ? F"),
-            ("at work", status("Draining", ""), "F T F T ? F ? F"),
+            ("a request", status("Pending", ""), "F T F F ? F ? F"),
+            ("in flight", status("Draining", ""), "F T F T ? F ? F"),
             ("could not start", status("Cancelled", "StartTimeout"), "F F T F ? F ? F"),
-            ("gates said no", status("Failed", "HandoverTimeout"), "F F T F ? F ? F"),
-            ("put back for another cause", status("BackingOut", "CordonRemoved"), "F T F ? ? F ? F"),
+            ("gates blocked", status("Failed", "HandoverTimeout"), "F F T F ? F ? F"),
+            ("rolled back for another cause", status("BackingOut", "CordonRemoved"), "F T F ? ? F ? F"),
             ("away", committed("Returning", ""), "F T F T ? F ? F"),
-            ("not back: nobody asked its kubelet", committed("Held", "NodeNotBack"), "F F T T ? F ? F"),
-            ("a pair is broken", broken("Held", "KubeletUnreachable"), "F F T T ? T F F"),
-            ("uncordoned, not whole", back("Held", "NotSettled"), "F F T T ? T ? F"),
+            ("not back: the kubelet was not probed", committed("Held", "NodeNotBack"), "F F T T ? F ? F"),
+            ("a path is broken", broken("Held", "KubeletUnreachable"), "F F T T ? T F F"),
+            ("uncordoned, not settled", back("Held", "NotSettled"), "F F T T ? T ? F"),
             ("settling", back("Settling", ""), "F T F T ? T T F"),
-            ("proven", back("Succeeded", "Proven"), "T F F T ? T T T"),
-            ("accepted unproven", MaintenanceStatus { accepted_by: "anna".into(), ..back("Succeeded", "AcceptedUnproven") }, "T F F T ? T ? T"),
+            ("verified", back("Succeeded", "Proven"), "T F F T ? T T T"),
+            ("accepted unverified", MaintenanceStatus { accepted_by: "anna".into(), ..back("Succeeded", "AcceptedUnproven") }, "T F F T ? T ? T"),
         ];
         for (row, mut status, expected) in rows {
             update(&mut status, Timestamp::UNIX_EPOCH);

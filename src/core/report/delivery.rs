@@ -1,57 +1,57 @@
-//! Which message goes to which receiver next, and what a record says of it afterwards.
+//! Selects the next notification for each receiver and records the result in the outbox.
 //!
-//! Each receiver takes the messages of a record in their order, at least once, with a stable id; no receiver waits for
-//! another. A try that failed is repeated after 5 s, 30 s, 2 min, 10 min, then every 30 min, and at once when there is
-//! news behind it; after 24 h it is given up, and the record says so. A message that nobody has tried for 24 h is told
-//! only if it is critical and nobody got it: a receiver that is new in the configuration does not get old nights.
+//! Each receiver independently gets a run's notifications in order, at least once, with a stable ID. A failed attempt
+//! is retried after 5s, 30s, 2m, 10m and then every 30m, or immediately when a newer notification is queued, and is
+//! abandoned after 24h. A notification that was not attempted for 24h is sent only if it is critical and no receiver
+//! got it, so a newly configured receiver gets no old notifications.
 
 use jiff::{SignedDuration, Timestamp};
 
 use crate::api::Time;
 use crate::api::record::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
 
-/// Seconds after the first, second ... failed try; the last one repeats.
+/// Seconds to wait after each failed attempt. The last value repeats.
 pub const BACKOFF_SECONDS: [i64; 5] = [5, 30, 120, 600, 1_800];
-/// Seconds that a receiver's own `Retry-After` may ask for at most.
+/// Upper limit for a receiver's `Retry-After`, in seconds.
 pub const RETRY_AFTER_MAX_SECONDS: i64 = 3_600;
-/// Characters of an error that a record keeps.
+/// Maximum characters of a stored error.
 const ERROR_CHARACTERS: usize = 200;
 
-/// What one receiver is to get from one record.
+/// The next step for one receiver and one outbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
-    /// This entry, now.
+    /// Send this entry now.
     Send(usize),
-    /// This entry is too old: to be marked with [`Attempt::TooOld`].
+    /// This entry is too old and must be marked with [`Attempt::TooOld`].
     GiveUp(usize),
-    /// Nothing before then.
+    /// Wait until this time.
     Wait(Timestamp),
-    /// Nothing.
+    /// Nothing is left to send.
     Nothing,
 }
 
-/// How a try ended. Errors never contain secrets.
+/// The result of a delivery attempt. Errors never contain secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Attempt {
-    /// The receiver took it.
+    /// The receiver accepted the notification.
     Delivered,
-    /// It may take it later.
+    /// A temporary failure.
     Retry {
-        /// Seconds that it asked to be left alone for.
+        /// The receiver's `Retry-After` in seconds.
         retry_after_seconds: Option<i64>,
-        /// Why.
+        /// The cause.
         error: String,
     },
-    /// It will never take it.
+    /// A permanent failure.
     Refused {
-        /// Why.
+        /// The cause.
         error: String,
     },
-    /// It was not tried: too old.
+    /// Not attempted, because the notification is too old.
     TooOld,
 }
 
-/// What `receiver` is to get from a record with this outbox.
+/// The next step for `receiver` and this outbox.
 #[must_use]
 pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
     for (index, entry) in outbox.iter().enumerate() {
@@ -70,7 +70,7 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
         }
         let has_newer =
             || outbox.iter().skip(index + 1).any(|later| is_between(&later.created_at, &pending.last_attempt_at, now));
-        // A time that cannot be read is no reason to be silent.
+        // An unparsable time must not suppress the notification.
         return match pending.next_attempt_at.instant() {
             Some(at) if at > now && !has_newer() => Next::Wait(at),
             _ => Next::Send(index),
@@ -79,7 +79,7 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
     Next::Nothing
 }
 
-/// Whether a record has nothing more to tell anybody.
+/// Whether nothing is left to send to any receiver.
 #[must_use]
 pub fn is_settled(outbox: &[OutboxEntry], receivers: &[String], now: Timestamp) -> bool {
     receivers.iter().all(|receiver| next(outbox, receiver, now) == Next::Nothing)
@@ -100,17 +100,18 @@ fn first_attempt(entry: &OutboxEntry, now: Timestamp) -> FirstAttempt {
     }
 }
 
-/// Seconds since a time in a record; zero if it is none, or ahead.
+/// Seconds since a stored time. Zero if it is invalid or in the future.
 fn age_seconds(time: &Time, now: Timestamp) -> i64 {
     time.instant().map_or(0, |at| now.duration_since(at).as_secs().max(0))
 }
 
-/// After `start`, and not ahead of now: another leader's clock must not make news out of every look.
+/// Whether the time is after `start` and not in the future. Another leader's clock must not trigger a retry on every
+/// poll.
 fn is_between(time: &Time, start: &Time, now: Timestamp) -> bool {
     matches!((time.instant(), start.instant()), (Some(at), Some(start)) if start < at && at <= now)
 }
 
-/// Writes down how a try ended. The only caller that counts is the record's writer.
+/// Records the result of an attempt. It is persisted only when the writer of the status calls this.
 pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Timestamp) {
     let known = entry.pending.iter().position(|pending| pending.receiver == receiver);
     let mut pending = known.map_or_else(
@@ -140,7 +141,7 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
         Attempt::Retry { retry_after_seconds, error } => {
             if age_seconds(&pending.first_attempt_at, now) >= GIVE_UP_SECONDS {
                 pending.given_up = true;
-                format!("{receiver}: given up after 24 h: {error}")
+                format!("{receiver}: abandoned after 24h: {error}")
             } else {
                 let wait = backoff_seconds(pending.attempts).max(retry_after_seconds.unwrap_or(0));
                 let wait = SignedDuration::from_secs(wait.min(RETRY_AFTER_MAX_SECONDS));
@@ -150,18 +151,18 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
         }
         Attempt::Refused { error } => {
             pending.given_up = true;
-            format!("{receiver}: given up, it will never take it: {error}")
+            format!("{receiver}: abandoned, permanently rejected: {error}")
         }
         Attempt::TooOld => {
             pending.given_up = true;
-            format!("{receiver}: given up, not tried within 24 h")
+            format!("{receiver}: abandoned, not attempted within 24h")
         }
     };
     entry.last_error = error.chars().take(ERROR_CHARACTERS).collect();
     entry.pending.push(pending);
 }
 
-/// Adds to an outbox as read what `known` says of the same entries: tries whose result is not written yet.
+/// Merges the attempt results from `known` that are not persisted yet into an outbox that was just read.
 pub fn merge(outbox: &mut [OutboxEntry], known: &[OutboxEntry]) {
     for entry in outbox {
         let Some(known) = known.iter().find(|other| other.id == entry.id) else { continue };
@@ -242,7 +243,7 @@ mod tests {
                 Next::Wait(later(30)),
             ),
             (
-                "it asked for more",
+                "Retry-After exceeds the backoff",
                 vec![marked(
                     entry("1", -9),
                     &[("team", Attempt::Retry { retry_after_seconds: Some(90), error: "429".to_owned() }, 0)],
@@ -250,7 +251,7 @@ mod tests {
                 Next::Wait(later(90)),
             ),
             (
-                "it asked for a week",
+                "Retry-After of a week",
                 vec![marked(
                     entry("1", -9),
                     &[("team", Attempt::Retry { retry_after_seconds: Some(7 * DAY), error: "429".to_owned() }, 0)],
@@ -263,7 +264,7 @@ mod tests {
                 Next::Wait(later(5)),
             ),
             (
-                "news is a reason to try again, in order",
+                "a newer notification triggers a retry, in order",
                 vec![marked(entry("1", -9), &[("team", failed(), -2)]), entry("2", -1)],
                 Next::Send(0),
             ),
@@ -272,7 +273,7 @@ mod tests {
                 vec![marked(entry("1", -9), &[("team", refused(), 0)]), entry("2", -1)],
                 Next::Send(1),
             ),
-            ("never tried for a day, nobody got it", vec![entry("1", -DAY), entry("2", 0)], Next::GiveUp(0)),
+            ("not attempted for a day, never delivered", vec![entry("1", -DAY), entry("2", 0)], Next::GiveUp(0)),
             ("one second less", vec![entry("1", 1 - DAY)], Next::Send(0)),
             ("critical: late is better than never", vec![critical(-7 * DAY)], Next::Send(0)),
             (
@@ -280,8 +281,8 @@ mod tests {
                 vec![marked(critical(-7 * DAY), &[("other", Delivered, -7 * DAY)])],
                 Next::Nothing,
             ),
-            ("queued by a clock ahead of ours", vec![entry("1", 500)], Next::Send(0)),
-            ("a time that is none", vec![OutboxEntry { created_at: "soon".into(), ..entry("1", 0) }], Next::Send(0)),
+            ("queued with a future timestamp", vec![entry("1", 500)], Next::Send(0)),
+            ("an invalid time", vec![OutboxEntry { created_at: "soon".into(), ..entry("1", 0) }], Next::Send(0)),
         ];
         for (name, outbox, expected) in rows {
             assert_eq!(next(&outbox, "team", now()), expected, "{name}");
@@ -307,7 +308,7 @@ mod tests {
         }
         assert_eq!(waits[..6], [5, 30, 120, 600, 1_800, 1_800]);
         assert!((GIVE_UP_SECONDS..GIVE_UP_SECONDS + 1_800).contains(&waits.iter().sum()), "{waits:?}");
-        assert_eq!(outbox[0].last_error, "team: given up after 24 h: status 503");
+        assert_eq!(outbox[0].last_error, "team: abandoned after 24h: status 503");
         assert!(outbox[0].pending[0].given_up);
         assert_eq!(usize::try_from(outbox[0].attempts), Ok(waits.len() + 1));
     }
@@ -328,11 +329,11 @@ mod tests {
             (
                 "refused",
                 vec![("team", refused(), 0)],
-                "team: given up, it will never take it: status 404, no_service",
+                "team: abandoned, permanently rejected: status 404, no_service",
                 1,
                 1,
             ),
-            ("too old", vec![("team", Attempt::TooOld, 0)], "team: given up, not tried within 24 h", 0, 1),
+            ("too old", vec![("team", Attempt::TooOld, 0)], "team: abandoned, not attempted within 24h", 0, 1),
         ];
         for (name, results, error, attempts, pending) in rows {
             let found = marked(entry("1", 0), &results);

@@ -1,32 +1,32 @@
-//! How far a drain is, from what its record says: for who watches it.
+//! Derives the progress of a drain from the status, for following a run.
 
 use crate::api::Phase;
 use crate::api::record::Maintenance;
 use crate::text::sanitize;
 
-/// Waits for its turn behind an earlier wave, whose name follows: see [`crate::drain::Wait`].
+/// Marks a pod that waits for an earlier wave, whose name follows. See [`crate::drain::Wait`].
 const BEHIND: &str = " waits for the pods before it (";
-/// Pods on their way, which hold nobody up as long as their time is not over.
+/// Mark pods that are being evicted. They do not count as blocked until they are overdue.
 const LEAVING: [&str; 3] = [" is ending, due ", " is asked to go", " was asked to go"];
 
-/// How far a drain is.
+/// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Progress {
     gone: i64,
     planned: i64,
-    /// The wave whose turn it is, where a later one waits.
+    /// The current wave, if a later one is waiting.
     wave: Option<String>,
-    /// The first pod that is held up, why, and since when.
+    /// The first blocked pod, with the cause and its start time.
     blocked: Option<String>,
-    /// How many more are.
+    /// The number of other blocked pods.
     more: usize,
 }
 
-/// What makes a line worth telling: numbers alone change too often.
+/// A new line is printed only when this key changes. The counts alone change too often.
 pub(super) type Key = (i64, Option<String>, Option<String>);
 
 impl Progress {
-    /// The progress of a record that drains.
+    /// The progress of a run in Draining.
     pub(super) fn of(record: &Maintenance) -> Option<Self> {
         let drain = record.status.as_ref()?.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
         let behind = |line: &&String| line.contains(BEHIND);
@@ -34,7 +34,7 @@ impl Progress {
         let held = |line: &&String| !behind(line) && !LEAVING.iter().any(|on| line.contains(on));
         let mut held = drain.waiting.iter().filter(held);
         Some(Self {
-            // Pods that came later are among those that are left.
+            // The remaining pods include those that arrived after the drain started.
             gone: (drain.planned - drain.left).max(0),
             planned: drain.planned,
             wave,
@@ -43,20 +43,20 @@ impl Progress {
         })
     }
 
-    /// Another quarter of the pods is gone, another wave has its turn, or another pod or reason holds it up.
+    /// Changes with each quarter of the pods, with the wave, and with the blocked pod or its cause.
     pub(super) fn key(&self) -> Key {
         let quarter = if self.planned > 0 { self.gone.saturating_mul(4) / self.planned } else { 0 };
         let lead = self.blocked.as_ref().map(|line| line.split(", since ").next().unwrap_or(line).to_owned());
         (quarter, self.wave.clone(), lead)
     }
 
-    /// `9 of 12 pods gone, wave ordinary`
+    /// `9 of 12 pods evicted, wave ordinary`
     pub(super) fn count(&self) -> String {
         let wave = self.wave.as_ref().map_or_else(String::new, |wave| format!(", wave {}", sanitize(wave)));
-        format!("{} of {} pods gone{wave}", self.gone, self.planned)
+        format!("{} of {} evicted{wave}", self.gone, crate::text::count(self.planned, "pod"))
     }
 
-    /// What holds it up; empty where nothing does.
+    /// What blocks the drain, or an empty string.
     pub(super) fn blockers(&self) -> String {
         let Some(held) = &self.blocked else { return String::new() };
         let more = if self.more > 0 { format!("; and {} more", self.more) } else { String::new() };
@@ -66,7 +66,7 @@ impl Progress {
 
 fn wave_of(line: &str) -> Option<String> {
     let (_, rest) = line.split_once(BEHIND)?;
-    // The wave may have an order, in brackets of its own.
+    // The wave name may include an order in its own parentheses.
     let (wave, _) = rest.split_once("), since ").or_else(|| rest.rsplit_once(')'))?;
     Some(wave.to_owned())
 }
@@ -85,7 +85,7 @@ mod tests {
         Progress::of(&run).expect("it drains")
     }
 
-    /// The record has sentences, and these are read in them.
+    /// The status stores sentences, so the markers must match the text that the drain writes.
     #[test]
     fn markers_match_the_drain_messages() {
         let (due, wave) = (at("01:00:50"), Wave { order: 0, kind: WaveKind::Ordinary, own: false });
@@ -117,13 +117,13 @@ mod tests {
         let (ordinary, ordered) = (behind("ordinary"), behind("ordinary (order 3)"));
         let stuck = "shop/web-1 is stuck: it should have ended by 2026-11-30T01:00:50Z: it has the finalizers x";
         let rows: [(&str, Progress, &str, &str); 7] = [
-            ("on the way", progress(12, 3, &[ending]), "9 of 12 pods gone", ""),
-            ("a wave", progress(12, 3, &[ending, &ordinary]), "9 of 12 pods gone, wave ordinary", ""),
-            ("a wave of a rule", progress(12, 3, &[&ordered]), "9 of 12 pods gone, wave ordinary (order 3)", ""),
-            ("held", progress(12, 3, &[ending, blocked, &ordinary]), "9 of 12 pods gone, wave ordinary", blocked),
-            ("stuck", progress(2, 1, &[stuck]), "1 of 2 pods gone", stuck),
-            ("more came", progress(2, 3, &[]), "0 of 2 pods gone", ""),
-            ("done", progress(2, 0, &[]), "2 of 2 pods gone", ""),
+            ("on the way", progress(12, 3, &[ending]), "9 of 12 pods evicted", ""),
+            ("a wave", progress(12, 3, &[ending, &ordinary]), "9 of 12 pods evicted, wave ordinary", ""),
+            ("a wave of a rule", progress(12, 3, &[&ordered]), "9 of 12 pods evicted, wave ordinary (order 3)", ""),
+            ("blocked", progress(12, 3, &[ending, blocked, &ordinary]), "9 of 12 pods evicted, wave ordinary", blocked),
+            ("stuck", progress(2, 1, &[stuck]), "1 of 2 pods evicted", stuck),
+            ("more came", progress(2, 3, &[]), "0 of 2 pods evicted", ""),
+            ("done", progress(2, 0, &[]), "2 of 2 pods evicted", ""),
         ];
         for (row, progress, count, held) in rows {
             assert_eq!((progress.count().as_str(), progress.blockers().as_str()), (count, held), "{row}");
@@ -140,7 +140,7 @@ mod tests {
         let first = progress(100, 60, &[&blocked("01:00:20", "1")]).key();
         assert_eq!(first, progress(100, 51, &[&blocked("01:00:20", "2")]).key(), "numbers");
         assert_ne!(first, progress(100, 50, &[&blocked("01:00:20", "1")]).key(), "half of them");
-        assert_ne!(first, progress(100, 60, &[]).key(), "nothing holds it up");
+        assert_ne!(first, progress(100, 60, &[]).key(), "no longer blocked");
     }
 
     #[test]

@@ -1,12 +1,11 @@
-//! Kubernetes Events of a run: from what its record said before and says now. Pure.
+//! Derives Kubernetes Events from the status changes of a run.
 //!
-//! Each is told twice, once regarding the Maintenance and once regarding the Node: `kubectl describe` looks an Event up
-//! by `involvedObject` alone, by name and uid, and never by `related`. Both kinds are cluster-scoped, whose Events live
-//! in namespace `default` (`legacyValidateEvent` in pkg/apis/core/validation/events.go of Kubernetes).
+//! Each Event is created twice, regarding the Maintenance and regarding the Node, because `kubectl describe` matches
+//! only `involvedObject` (name and uid) and never `related`. Both kinds are cluster-scoped, so their Events are in
+//! namespace `default` (`legacyValidateEvent` in pkg/apis/core/validation/events.go of Kubernetes).
 //!
-//! A name is made from what the Event tells and not from when it is sent: a step that is repeated, and the next leader,
-//! make the same one, and the API server takes it once. One reason per gate, since whoever aggregates Events by reason
-//! would keep the first note of two only.
+//! Event names are derived from the content, so a repeated step or a new leader creates no duplicates. Each gate uses
+//! its own reason, because tools that aggregate by reason keep only the first note.
 
 use jiff::Timestamp;
 
@@ -17,55 +16,55 @@ use crate::monitor::verdict_of;
 use crate::state::UnreadableKey;
 use crate::text::hash;
 
-/// A gate that still holds a run up is told again after this long, in seconds.
+/// Seconds after which the Event of a gate that still blocks is repeated.
 pub const REPEAT_SECONDS: i64 = 600;
-/// `note` of an Event: at most this many bytes (NoteLengthLimit of Kubernetes).
+/// Maximum bytes of an Event's `note` (NoteLengthLimit in Kubernetes).
 pub const MAX_NOTE: usize = 1024;
-/// What is kept of an object's name in the name of an Event: with a hash it stays below the 253 of any name.
+/// Maximum length of the object name within an Event name, so that it stays below 253 with the hash.
 const MAX_STEM: usize = 200;
 
 crate::api::names! {
-    /// Reasons of Events beside those of gates.
+    /// Event reasons other than those of gates.
     EventReason, "event", {
-        /// A record wants to run.
+        /// A maintenance was requested.
         Wished = "MaintenanceWished",
         /// The node is about to be cordoned.
         Started = "MaintenanceStarted",
         /// The node is cordoned and pods are being evicted.
         Draining = "NodeDraining",
-        /// What had to go is gone; the act is near.
+        /// The pods are evicted and the action is about to start.
         Acting = "NodeReadyForAction",
         /// The reboot can no longer be prevented.
         Committed = "MaintenanceCommitted",
-        /// The node is back, or is proven anew.
+        /// The node has returned, or is being verified again.
         Verifying = "NodeVerifying",
-        /// Proven; the cordon is being taken off.
+        /// The node is verified and is being uncordoned.
         Uncordoning = "NodeProven",
-        /// The cluster becomes whole again.
+        /// The cluster is recovering.
         Settling = "ClusterSettling",
-        /// Everything of ours is put back.
+        /// The run is being rolled back.
         BackingOut = "MaintenanceBackingOut",
-        /// It was not done; nothing of ours is left.
+        /// The run ended without success and was rolled back.
         BackedOut = "MaintenanceBackedOut",
-        /// A person is needed.
+        /// The run needs an operator.
         Held = "MaintenanceHeld",
-        /// Done.
+        /// The run succeeded.
         Finished = "MaintenanceFinished",
-        /// A halt stops a run that is at work.
+        /// A halt paused a run in flight.
         Halted = "MaintenanceHalted",
-        /// It goes on after a halt.
+        /// The run continues after a halt.
         Unhalted = "MaintenanceUnhalted",
-        /// A post-check begins by itself.
+        /// A post-check started automatically.
         PostCheckStarted = "PostCheckStarted",
-        /// It is not clear at its deadline.
+        /// The post-check had not passed at its deadline.
         PostCheckFailed = "PostCheckFailed",
-        /// All is whole and stayed so.
+        /// The cluster has stayed healthy.
         PostCheckPassed = "PostCheckPassed",
-        /// A pair broke outside any run.
+        /// A path broke outside any run.
         MatrixBroken = "MatrixBroken",
-        /// It is whole again.
+        /// The broken paths have recovered.
         MatrixHealed = "MatrixHealed",
-        /// What the leader remembers cannot be read.
+        /// The leader's persisted state is unreadable.
         StateUnreadable = "StateUnreadable",
     }
 }
@@ -79,9 +78,9 @@ pub struct Subject {
     pub kind: &'static str,
     /// Name.
     pub name: String,
-    /// Namespace; empty for what has none.
+    /// The namespace, or empty for a cluster-scoped object.
     pub namespace: String,
-    /// uid. For a node whose uid is not known its name, as the kubelet does; kubectl asks for both.
+    /// The uid. A node with an unknown uid uses its name, as the kubelet does. kubectl queries both.
     pub uid: String,
 }
 
@@ -90,9 +89,9 @@ pub struct Subject {
 pub struct EventNote {
     /// `metadata.name`
     pub name: String,
-    /// What it is about.
+    /// The object that the Event is about.
     pub regarding: Subject,
-    /// What else it concerns.
+    /// A related object.
     pub related: Option<Subject>,
     /// `reason`
     pub reason: String,
@@ -102,33 +101,33 @@ pub struct EventNote {
     pub warning: bool,
     /// `note`, at most [`MAX_NOTE`] bytes.
     pub note: String,
-    /// `eventTime`: when it became so.
+    /// `eventTime`: when the condition started.
     pub at: Timestamp,
-    /// How often it has been told with this one; from 2 on it is a series.
+    /// The number of occurrences, including this one. From 2 on, the Event is a series.
     pub count: i64,
 }
 
 impl EventNote {
-    /// Where it is kept.
+    /// The namespace of the Event.
     #[must_use]
     pub fn namespace(&self) -> &str {
         if self.regarding.namespace.is_empty() { "default" } else { &self.regarding.namespace }
     }
 }
 
-/// What is told, before it is known about whom.
+/// The content of an Event, without its subject.
 struct EventContent {
     reason: String,
     action: &'static str,
     warning: bool,
     note: String,
-    /// What makes it another Event than one of the same reason.
+    /// Distinguishes Events that have the same reason.
     key: String,
     at: Timestamp,
     count: i64,
 }
 
-/// What changed from one status of a record to the next.
+/// The Events for a status change.
 #[must_use]
 pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) -> Vec<EventNote> {
     let old_phase = old.map_or("", |status| status.phase.as_str());
@@ -140,14 +139,14 @@ pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &Main
     match (was, is) {
         (None, Some((since, note))) => content.push(halt(EventReason::Halted, since, note, new)),
         (Some((since, _)), None) if phase_of_status(new).is_some_and(Phase::is_in_flight) => {
-            content.push(halt(EventReason::Unhalted, since, "it goes on after a halt".to_owned(), new));
+            content.push(halt(EventReason::Unhalted, since, "the run continues after a halt".to_owned(), new));
         }
         _ => {}
     }
     for_run_and_node(record, new, content)
 }
 
-/// What holds a run up now, before commit: each gate that does, under its own reason.
+/// The Events for the gates that block a run before commit, each with its own reason.
 #[must_use]
 pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
     let before_commit = matches!(record.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
@@ -163,7 +162,7 @@ pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp
         action: if finding.status == Status::Block.as_str() { "GateBlocks" } else { "GateIsUnknown" },
         warning: true,
         note: format!(
-            "{} holds up the maintenance of {}: {}",
+            "gate {} blocks the maintenance of {}: {}",
             finding.gate,
             record.spec.node_name,
             describe_finding(finding)
@@ -175,7 +174,7 @@ pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp
     for_run_and_node(record, status, content.collect())
 }
 
-/// A finding in one line. The evidence comes last, since a long note is cut.
+/// A finding in one line. The evidence comes last, because a long note is truncated.
 fn describe_finding(finding: &FindingRecord) -> String {
     let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
     let mut parts = vec![format!("{}{since}", finding.message)];
@@ -186,7 +185,7 @@ fn describe_finding(finding: &FindingRecord) -> String {
     parts.join(" | ")
 }
 
-/// A key of what the leader remembers cannot be read.
+/// The Event for an unreadable key in the leader's persisted state.
 #[must_use]
 pub fn unreadable(problem: &UnreadableKey, namespace: &str, uid: &str, at: Timestamp) -> EventNote {
     let regarding = Subject {
@@ -197,9 +196,9 @@ pub fn unreadable(problem: &UnreadableKey, namespace: &str, uid: &str, at: Times
         uid: uid.to_owned(),
     };
     let end = if problem.replaced {
-        "it was replaced by what is proven now; the old text is in the log"
+        "it was replaced with the currently verified state; the old value is in the log"
     } else {
-        "it stays as it is"
+        "it was left unchanged"
     };
     let content = EventContent {
         reason: EventReason::StateUnreadable.as_str().to_owned(),
@@ -213,7 +212,7 @@ pub fn unreadable(problem: &UnreadableKey, namespace: &str, uid: &str, at: Times
     note(&content, regarding, None)
 }
 
-/// The Event of a post-check or a sweep that is new, or has another verdict than `before`.
+/// The Event for a post-check or sweep report that is new or whose verdict differs from `before`.
 #[must_use]
 pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Timestamp) -> Option<EventNote> {
     let (status, verdict) = (report.status.as_ref()?, verdict_of(report));
@@ -244,7 +243,7 @@ fn phase_of_status(status: &MaintenanceStatus) -> Option<Phase> {
     status.phase.get().ok()
 }
 
-/// The Event of a phase that began.
+/// The Event for entering a phase.
 fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<EventContent> {
     let phase = phase_of_status(status)?;
     let (reason, warning) = match phase {
@@ -264,7 +263,7 @@ fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<EventCont
     };
     let spec = &record.spec;
     let why = match phase {
-        Phase::Pending => format!("{} by action {}, asked by {}", spec.scope, spec.action, requester(record)),
+        Phase::Pending => format!("{} with action {}, requested by {}", spec.scope, spec.action, requester(record)),
         _ if status.outcome.is_empty() => status.message.clone(),
         _ => format!("{}: {}", status.outcome, status.message),
     };
@@ -284,8 +283,8 @@ fn requester(record: &Maintenance) -> &str {
     if record.spec.requested_by.is_empty() { record.spec.trigger.as_str() } else { &record.spec.requested_by }
 }
 
-/// Since when a run at work is halted, and what is said of it. Before commit the record keeps the instant; after it the
-/// gate goes on to say so. A wish that a halt holds up is told like any other gate.
+/// The start time and message of a halt that affects a run in flight. Before commit they are in the status, and after
+/// commit in the gate's finding. A halted request is reported like any other blocking gate.
 fn halted(status: &MaintenanceStatus) -> Option<(Timestamp, String)> {
     let phase = phase_of_status(status).filter(|phase| phase.is_in_flight())?;
     if let Some(since) = status.halted_since.as_ref().and_then(Time::instant) {
@@ -336,7 +335,7 @@ fn for_run_and_node(record: &Maintenance, status: &MaintenanceStatus, content: V
 
 fn note(content: &EventContent, regarding: Subject, related: Option<Subject>) -> EventNote {
     let other = related.as_ref().map_or("", |other| other.uid.as_str());
-    // The uid of the run tells two runs of one node apart, whichever side it is on.
+    // The run's uid distinguishes two runs on one node, whether it is the subject or the related object.
     let text = [regarding.kind, &regarding.uid, other, &content.reason, &content.key].join("\n");
     let stem: String = regarding.name.chars().take(MAX_STEM).collect();
     EventNote {
@@ -352,7 +351,7 @@ fn note(content: &EventContent, regarding: Subject, related: Option<Subject>) ->
     }
 }
 
-/// The beginning of a text that fits into a note.
+/// Truncates a text to fit in a note.
 fn truncate(text: &str) -> String {
     if text.len() <= MAX_NOTE {
         return text.to_owned();

@@ -1,4 +1,4 @@
-//! Why not, in the words that `check`, `status`, the story of a record and Events share.
+//! Formatting of findings, shared by `check`, `status`, `show` and Events.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::gates::replace_node_name;
 use crate::plan::finding_of;
 use crate::text::list;
 
-/// Objects that a line of evidence spells out; the rest is counted.
+/// Maximum number of objects in an evidence line. The rest are counted.
 const MAX_OBJECTS_PER_LINE: usize = 3;
 
 /// One finding as it is shown.
@@ -20,24 +20,24 @@ const MAX_OBJECTS_PER_LINE: usize = 3;
 pub struct FindingReport {
     /// The gate.
     pub id: GateId,
-    /// How it answered.
+    /// The status.
     pub status: Status,
-    /// The one reason.
+    /// The reason.
     pub reason: Reason,
     /// A sentence.
     pub message: String,
-    /// What it was seen on.
+    /// The supporting evidence.
     pub evidence: Vec<Evidence>,
-    /// How many pieces of evidence were left out.
+    /// The number of omitted evidence items.
     pub evidence_left_out: usize,
-    /// Since when it is so, where the API tells.
+    /// When the condition started, if the API reports it.
     pub since: Option<Timestamp>,
-    /// Oldest observation it rests on.
+    /// The time of the oldest observation behind the finding.
     pub observed_at: Option<Timestamp>,
-    /// What would end it, and whether waiting is enough; none for what is fine.
+    /// The remediation, and whether the problem resolves by itself. `None` for a pass.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Remediation>,
-    /// The command that explains the reason; none for what is fine.
+    /// The command that explains the reason. `None` for a pass.
     pub hint: Option<String>,
 }
 
@@ -62,19 +62,20 @@ impl From<Finding> for FindingReport {
     }
 }
 
-/// A finding of a record as `check` reports it; none where it has a word that this version does not know.
+/// Converts a stored finding to the format of `check`. Returns `None` if it contains a value that this version does not
+/// know.
 pub fn from_record(record: &FindingRecord) -> Option<FindingReport> {
     finding_of(record).map(FindingReport::from)
 }
 
-/// What it was seen on, worst first, in at most so many lines and one that counts the rest. Pieces that differ only by
-/// their object are one line.
+/// Formats evidence, worst first, as at most `max` lines plus one that counts the rest. Entries that differ only by
+/// object share a line.
 pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec<String> {
     let groups = grouped(evidence, |one| (&one.field, &one.value, &one.wanted));
     let line = |same: &Vec<&Evidence>| {
         let Evidence { field, value, wanted, .. } = same.first()?;
         let objects = list(same.iter().map(|one| one.object.as_str()), MAX_OBJECTS_PER_LINE);
-        Some(format!("{objects}: {field} is {value}, wanted {wanted}"))
+        Some(format!("{objects}: {field} is {value}, expected {wanted}"))
     };
     let mut lines: Vec<String> = groups.iter().take(max).filter_map(line).collect();
     let more = groups.iter().skip(max).map(Vec::len).sum::<usize>() + left_out;
@@ -82,15 +83,15 @@ pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec
     lines
 }
 
-/// What would unblock it, whether and when it heals, and the runbook.
+/// Returns the remediation of a finding, followed by its `maint explain` hint.
 pub fn remedy_lines(finding: &FindingReport) -> impl Iterator<Item = String> {
     finding.outlook.iter().map(ToString::to_string).chain(finding.hint.clone())
 }
 
-/// A node and what is to be told of it.
+/// A node name and its findings.
 pub type NodeFindings<'a> = (&'a str, Vec<&'a FindingReport>);
 
-/// Puts nodes together whose findings differ only by the node's own name and by their times; the worst first.
+/// Groups nodes whose findings differ only by node name and timestamps, worst first.
 pub fn group_nodes<'t, 'a>(nodes: &'t [NodeFindings<'a>]) -> Vec<Vec<&'t NodeFindings<'a>>> {
     let mut groups = grouped(nodes, |(node, findings)| {
         let key = |one: &&FindingReport| (one.id, one.status, one.reason, replace_node_name(&one.message, node, "\0"));
@@ -101,7 +102,7 @@ pub fn group_nodes<'t, 'a>(nodes: &'t [NodeFindings<'a>]) -> Vec<Vec<&'t NodeFin
     groups
 }
 
-/// Items of equal keys, in the order in which the first of each came.
+/// Groups items by key, in order of first appearance.
 fn grouped<'a, T, K: Ord>(items: &'a [T], key: impl Fn(&'a T) -> K) -> Vec<Vec<&'a T>> {
     let mut groups: BTreeMap<K, (usize, Vec<&T>)> = BTreeMap::new();
     for (index, item) in items.iter().enumerate() {
@@ -119,7 +120,8 @@ mod tests {
         let pieces =
             [("z", "lost"), ("a", "bad"), ("y", "odd"), ("b", "bad"), ("c", "bad"), ("d", "bad"), ("x", "odd")];
         let evidence = pieces.map(|(object, value)| Evidence::new(object, "state", value, "good"));
-        let wanted = ["z: state is lost, wanted good", "a, b, c and 1 more: state is bad, wanted good", "and 12 more"];
+        let wanted =
+            ["z: state is lost, expected good", "a, b, c and 1 more: state is bad, expected good", "and 12 more"];
         assert_eq!(evidence_lines(&evidence, 10, 2), wanted);
     }
 }

@@ -1,15 +1,14 @@
-//! A run while somebody watches it: one line for each thing that happened, and one that tells where it is now.
+//! Output for following a run: one line per event, and a live status line.
 
 use jiff::Timestamp;
 
 use super::draining::{Key, Progress};
 use super::kured;
-use super::length;
 use crate::api::record::{FindingRecord, Maintenance, TimelineEntry};
 use crate::api::{Action, Phase, Time};
-use crate::text::sanitize;
+use crate::text::{duration, sanitize};
 
-/// Remembers what was told already.
+/// Tracks what was already printed.
 #[derive(Debug, Clone)]
 pub struct Follow {
     started_at: Timestamp,
@@ -21,26 +20,26 @@ pub struct Follow {
 }
 
 impl Follow {
-    /// Tells everything, counted from `begun`.
+    /// Follows a run from its first event. Elapsed times are measured from `started_at`.
     #[must_use]
     pub const fn from_start(started_at: Timestamp) -> Self {
         Self { started_at, last: None, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
     }
 
-    /// Tells what happens after the present state of a record, counted from `begun`.
+    /// Follows a run from its current state. Elapsed times are measured from `started_at`.
     #[must_use]
     pub fn from_here(record: &Maintenance, started_at: Timestamp) -> Self {
         let last = record.status.as_ref().and_then(|status| status.timeline.last()).cloned();
         Self { started_at, last, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
     }
 
-    /// What happened since the last call: `+00:01:23 Draining: cordoned; pods are evicted`.
+    /// The lines since the last call, such as `+00:01:23 Draining: cordoned; evicting pods`.
     pub fn new_lines(&mut self, record: &Maintenance, now: Timestamp) -> Vec<String> {
         let entries = self.new_entries(record, now).into_iter();
         entries.map(|(at, text)| at.map_or_else(|| text.clone(), |at| format!("{} {text}", self.elapsed(at)))).collect()
     }
 
-    /// The same without the times in the sentences: when, where it has a time, and what.
+    /// The same lines as [`Self::new_lines`], with each time, if any, separate from the text.
     pub fn new_entries(&mut self, record: &Maintenance, now: Timestamp) -> Vec<(Option<Timestamp>, String)> {
         let Some(status) = &record.status else { return Vec::new() };
         let mut lines: Vec<(Option<Timestamp>, String)> = self
@@ -58,7 +57,7 @@ impl Follow {
         if record.phase() == Phase::Pending
             && let Some(finding) = worst
         {
-            // Ages in sentences change with every look; another gate or reason is news.
+            // Ages in messages change on every poll, so print only when the gate or reason changes.
             let key = (finding.gate.clone(), finding.reason.clone());
             if self.waits_for.as_ref() != Some(&key) {
                 lines.push((Some(now), format!("Pending: {}", wait_message(finding))));
@@ -80,25 +79,30 @@ impl Follow {
             self.drain = progress.key();
         }
         if waits_for_done(record) && !self.go_printed {
-            // Whoever watches is the first to know, whatever becomes of the messages.
+            // Print the GO directly, so that it does not depend on notification delivery.
             let (node, name) = (&record.spec.node_name, record.metadata.name.as_deref().unwrap_or_default());
-            lines.push((None, sanitize(&format!("GO: act on {node} now, then: maint done {name}"))));
+            lines.push((
+                None,
+                sanitize(&format!("GO: perform the maintenance on {node} now, then run: maint done {name}")),
+            ));
             self.go_printed = true;
         }
         lines
     }
 
-    /// Where it is now, for the last line of a terminal: elapsed time, phase, deadline or what it waits for.
+    /// The live status line for a terminal: elapsed time, phase, and the deadline or what the run waits for.
     #[must_use]
     pub fn live(&self, record: &Maintenance, now: Timestamp) -> String {
         let elapsed = self.elapsed(now);
-        let Some(status) = &record.status else { return format!("{elapsed} no leader has taken it yet") };
+        let Some(status) = &record.status else {
+            return format!("{elapsed} waiting for a leader to pick up the request");
+        };
         let phase = record.phase();
         let mut line = format!("{elapsed} {phase}");
         if phase == Phase::Pending {
             match status.findings.first().filter(|finding| is_blocking(finding)) {
                 Some(finding) => line = format!("{line}: {}", wait_message(finding)),
-                None => line.push_str(": the gates are asked"),
+                None => line.push_str(": evaluating the gates"),
             }
         }
         let progress = Progress::of(record);
@@ -114,15 +118,15 @@ impl Follow {
             line = format!("{line}: {}", wait_message(finding));
         }
         if waits_for_done(record) {
-            line.push_str(", waits for you to act and say `maint done`");
+            line.push_str(", waiting for you to perform the maintenance and run `maint done`");
         }
         if status.halted_since.is_some() {
-            return format!("{line}, halted: until `maint unhalt`");
+            return format!("{line}, halted until `maint unhalt`");
         }
         if let Some(deadline) = status.deadline.as_ref().and_then(Time::instant) {
             let left = deadline.duration_since(now).as_secs();
-            let until = if left > 0 { format!("{} left", length(left)) } else { "passed".to_owned() };
-            // While pods are awaited the columns are for them.
+            let until = if left > 0 { format!("{} left", duration(left)) } else { "passed".to_owned() };
+            // During a drain, save the space for the pods.
             line = match &progress {
                 Some(_) => format!("{line}, {until}"),
                 None => format!("{line}, deadline {} ({until})", deadline.strftime("%H:%M:%SZ")),
@@ -136,10 +140,11 @@ impl Follow {
 
     /// `+00:01:23`
     fn elapsed(&self, at: Timestamp) -> String {
-        format!("+{}", length(at.duration_since(self.started_at).as_secs()))
+        format!("+{}", duration(at.duration_since(self.started_at).as_secs()))
     }
 
-    /// The list is cut in its middle when it grows too long, so its length tells nothing.
+    /// The entries after the last printed one. A long timeline loses entries in the middle, so an index would be
+    /// unreliable.
     fn after_last<'t>(&self, timeline: &'t [TimelineEntry]) -> &'t [TimelineEntry] {
         let Some(last) = &self.last else { return timeline };
         let from = match timeline.iter().rposition(|entry| entry == last) {
@@ -155,10 +160,10 @@ fn is_blocking(finding: &FindingRecord) -> bool {
 }
 
 fn wait_message(finding: &FindingRecord) -> String {
-    sanitize(&format!("waits for {} ({}): {}", finding.gate, finding.reason, finding.message))
+    sanitize(&format!("waiting for {} ({}): {}", finding.gate, finding.reason, finding.message))
 }
 
-/// Somebody was told to act and has not said that it is done.
+/// Whether the run waits for the user to confirm an external action with `maint done`.
 pub fn waits_for_done(record: &Maintenance) -> bool {
     let spec = &record.spec;
     record.phase() == Phase::Returning
@@ -194,13 +199,13 @@ mod tests {
         assert!(follow.new_lines(&run, at("01:00:01")).is_empty(), "no leader yet");
         run = record("Draining", |status| {
             status.timeline = vec![
-                entry("2026-11-30T01:00:00Z", "Pending", "wished"),
-                entry("2026-11-30T01:01:23Z", "Draining", "cordoned; pods are evicted"),
+                entry("2026-11-30T01:00:00Z", "Pending", "requested"),
+                entry("2026-11-30T01:01:23Z", "Draining", "cordoned; evicting pods"),
             ];
         });
-        let expected = ["+00:00:00 Pending: wished", "+00:01:23 Draining: cordoned; pods are evicted"];
+        let expected = ["+00:00:00 Pending: requested", "+00:01:23 Draining: cordoned; evicting pods"];
         assert_eq!(follow.new_lines(&run, at("01:02:00")), expected);
-        assert!(follow.new_lines(&run, at("01:02:01")).is_empty(), "told already");
+        assert!(follow.new_lines(&run, at("01:02:01")).is_empty(), "already printed");
     }
 
     #[test]
@@ -210,7 +215,7 @@ mod tests {
                 vec![entry("2026-11-30T01:00:00Z", "Pending", "a"), entry("2026-11-30T01:05:00Z", "x", "b")];
         });
         let mut follow = Follow::from_here(&run, at("01:05:00"));
-        assert!(follow.new_lines(&run, at("01:05:01")).is_empty(), "what was there is not told");
+        assert!(follow.new_lines(&run, at("01:05:01")).is_empty(), "existing entries are not printed");
         let status = run.status.as_mut().expect("a status");
         status.timeline.pop();
         status.timeline.push(entry("2026-11-30T01:06:00Z", "Settling", "c"));
@@ -223,7 +228,7 @@ mod tests {
         let mut run =
             record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1 s")]);
         let entries = follow.new_lines(&run, at("01:00:10"));
-        assert_eq!(entries, ["+00:00:10 Pending: waits for longhorn-volumes (LonghornVolumeRebuilding): for 1 s"]);
+        assert_eq!(entries, ["+00:00:10 Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1 s"]);
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeRebuilding", "for 2 s")];
         assert!(follow.new_lines(&run, at("01:00:11")).is_empty(), "only its age changed");
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeFaulted", "lost")];
@@ -242,19 +247,19 @@ mod tests {
         };
         let ending = "shop/web-1 is ending, due 2026-11-30T01:00:50Z";
         let blocked = "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: which needs 2";
-        assert!(new_lines(8, &[ending], "01:00:10").is_empty(), "the timeline says that it begins");
+        assert!(new_lines(8, &[ending], "01:00:10").is_empty(), "the timeline already shows the start");
         assert!(new_lines(7, &[ending], "01:00:11").is_empty(), "one pod");
-        assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+00:00:12 Draining: 2 of 8 pods gone"]);
-        let expected = format!("+00:00:20 Draining: 2 of 8 pods gone; {blocked}");
+        assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+00:00:12 Draining: 2 of 8 pods evicted"]);
+        let expected = format!("+00:00:20 Draining: 2 of 8 pods evicted; {blocked}");
         assert_eq!(new_lines(6, &[ending, blocked], "01:00:20"), [expected]);
-        assert!(new_lines(5, &[blocked], "01:00:21").is_empty(), "the same holds it up");
-        assert_eq!(new_lines(0, &[], "01:00:40"), ["+00:00:40 Draining: 8 of 8 pods gone"]);
+        assert!(new_lines(5, &[blocked], "01:00:21").is_empty(), "the same pod is blocked");
+        assert_eq!(new_lines(0, &[], "01:00:40"), ["+00:00:40 Draining: 8 of 8 pods evicted"]);
         let run = record("Draining", |s| {
             s.deadline = Some("2026-11-30T01:30:00Z".into());
             let waiting = vec![blocked.into()];
             s.drain = Some(crate::api::record::DrainRecord { planned: 12, left: 3, waiting, ..Default::default() });
         });
-        let expected = format!("+00:01:00 Draining, 9 of 12 pods gone, 00:29:00 left: {blocked}");
+        let expected = format!("+00:01:00 Draining, 9 of 12 pods evicted, 00:29:00 left: {blocked}");
         assert_eq!(follow.live(&run, at("01:01:00")), expected);
     }
 
@@ -265,8 +270,11 @@ mod tests {
         run.spec.action = "external".into();
         assert!(follow.new_lines(&run, at("01:00:01")).is_empty(), "no go yet");
         run.status.as_mut().expect("a status").phase = "Returning".into();
-        assert_eq!(follow.new_lines(&run, at("01:00:02")), ["GO: act on worker2 now, then: maint done worker2-x7k2m"]);
-        assert!(follow.new_lines(&run, at("01:00:03")).is_empty(), "told already");
+        assert_eq!(
+            follow.new_lines(&run, at("01:00:02")),
+            ["GO: perform the maintenance on worker2 now, then run: maint done worker2-x7k2m"]
+        );
+        assert!(follow.new_lines(&run, at("01:00:03")).is_empty(), "already printed");
         run.spec.command_waits = true;
         assert!(Follow::from_start(at("01:00:00")).new_lines(&run, at("01:00:04")).is_empty(), "a program acts");
     }
@@ -279,16 +287,16 @@ mod tests {
         let mut warned = finding("X", "y");
         warned.status = "warn".into();
         let rows = vec![
-            ("no leader", none, "+00:01:00 no leader has taken it yet"),
+            ("no leader", none, "+00:01:00 waiting for a leader to pick up the request"),
             (
-                "nothing stops it",
+                "not blocked",
                 record("Pending", |s| s.findings = vec![warned]),
-                "+00:01:00 Pending: the gates are asked",
+                "+00:01:00 Pending: evaluating the gates",
             ),
             (
                 "blocked",
                 record("Pending", |s| s.findings = vec![finding("LonghornVolumeFaulted", "v\u{1b}[2J")]),
-                "+00:01:00 Pending: waits for longhorn-volumes (LonghornVolumeFaulted): v\\u{1b}[2J",
+                "+00:01:00 Pending: waiting for longhorn-volumes (LonghornVolumeFaulted): v\\u{1b}[2J",
             ),
             (
                 "draining",
@@ -296,7 +304,7 @@ mod tests {
                     s.deadline = Some("2026-11-30T01:30:00Z".into());
                     s.drain = Some(crate::api::record::DrainRecord { planned: 12, left: 3, ..Default::default() });
                 }),
-                "+00:01:00 Draining, 9 of 12 pods gone, 00:29:00 left",
+                "+00:01:00 Draining, 9 of 12 pods evicted, 00:29:00 left",
             ),
             (
                 "late",
@@ -306,7 +314,7 @@ mod tests {
             (
                 "halted",
                 record("Acting", |s| s.halted_since = Some("2026-11-30T01:00:30Z".into())),
-                "+00:01:00 Acting, halted: until `maint unhalt`",
+                "+00:01:00 Acting, halted until `maint unhalt`",
             ),
         ];
         for (row, run, expected) in rows {

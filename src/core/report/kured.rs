@@ -1,30 +1,29 @@
-//! What passes between a run and kured, for people: what is waited for and how long at most, the grant, the lock.
+//! Describes a run's interaction with kured: what it waits for and for how long, the grant, and the lock.
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::length;
 use crate::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Action, Phase, Status};
-use crate::text::sanitize;
+use crate::text::{duration, sanitize};
 
 /// What a run waits for from kured.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wait {
-    /// The same as long as it is the same thing that is waited for.
+    /// Identifies what the run waits for.
     pub key: &'static str,
-    /// The sentence, without the time that is left.
+    /// The description, without the remaining time.
     pub text: String,
-    /// When it has happened at the latest, if kured is well.
+    /// The latest expected time, if kured is healthy.
     pub until: Option<Timestamp>,
 }
 
 impl Wait {
-    /// The sentence with the time that is left.
+    /// The description with the remaining time.
     pub fn describe(&self, now: Timestamp) -> String {
         let left = self.until.map(|until| until.duration_since(now).as_secs());
         let left = match left {
-            Some(left) if left >= 0 => format!(" ({} at most)", length(left)),
-            Some(late) => format!(" ({} overdue)", length(-late)),
+            Some(left) if left >= 0 => format!(" ({} at most)", duration(left)),
+            Some(late) => format!(" ({} overdue)", duration(-late)),
             None => String::new(),
         };
         sanitize(&format!("{}{left}", self.text))
@@ -42,7 +41,7 @@ pub fn kured_status(record: &Maintenance) -> Option<(&MaintenanceStatus, &KuredR
     Some((status, status.kured.as_ref()?))
 }
 
-/// What it waits for from kured now, if it is kured that it waits for.
+/// What the run currently waits for from kured, if anything.
 pub fn waits_for(record: &Maintenance) -> Option<Wait> {
     let (status, kured) = kured_status(record)?;
     let phase = record.phase();
@@ -61,7 +60,7 @@ pub fn waits_for(record: &Maintenance) -> Option<Wait> {
                 return wait("closing", status.message.clone(), None);
             }
             if let Some(intent) = &status.intent {
-                let text = "granted, kured acts at its next look".to_owned();
+                let text = "granted, kured reboots at its next check".to_owned();
                 return wait("granted", text, within(intent.at.instant()));
             }
             if blocked {
@@ -69,10 +68,10 @@ pub fn waits_for(record: &Maintenance) -> Option<Wait> {
             }
             let put_on = kured.sentinel.as_ref().and_then(|sentinel| sentinel.asked_at.instant());
             let from = put_on.or_else(|| status.step_started_at.as_ref()?.instant());
-            wait("question", "waits for kured's question".to_owned(), within(from))
+            wait("question", "waiting for kured's query".to_owned(), within(from))
         }
         Phase::Returning if kured.seen_lock.is_some() => {
-            wait("acts", "kured has its lock: it drains what is left and reboots".to_owned(), None)
+            wait("acts", "kured holds its lock and is draining and rebooting the node".to_owned(), None)
         }
         Phase::BackingOut if kured.closing.is_some() => wait("closing", status.message.clone(), None),
         _ => None,

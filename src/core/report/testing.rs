@@ -1,4 +1,4 @@
-//! Records for the tests of reports.
+//! Fixtures for the report tests.
 //!
 //! `src/cli/output.rs` includes this file too, so it refers to core by its crate name.
 
@@ -6,12 +6,12 @@ use jiff::Timestamp;
 
 use maint_core::api::record::{DnsEvent, DnsRecord, Maintenance, MaintenanceSpec, MaintenanceStatus};
 
-/// A time of the night that all tests speak of.
+/// Returns a time on the date that all these tests use.
 pub(super) fn at(time: &str) -> Timestamp {
     format!("2026-11-30T{time}Z").parse().expect("a time")
 }
 
-/// The record `worker2-x7k2m`, in this phase since 01:20:00, bent by `with`.
+/// Builds the Maintenance `worker2-x7k2m`, in `phase` since 01:20:00, and applies `with` to its status.
 pub(super) fn record(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> Maintenance {
     let spec = MaintenanceSpec {
         node_name: "worker2".into(),
@@ -37,7 +37,7 @@ pub(super) fn record(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> 
     record
 }
 
-/// The only DNS endpoint was away for some seconds.
+/// A DNS record in which the only endpoint was down for a few seconds.
 pub(super) fn dns_outage() -> DnsRecord {
     let at = |second: u8| format!("2026-11-30T01:10:{second:02}Z");
     let events = [(0, Some(1)), (10, Some(0)), (14, None), (20, Some(1))];

@@ -1,7 +1,7 @@
-//! The report of a window: what was done in it, who waits and why, also where nothing was done.
+//! The report for one window occurrence: which nodes were maintained, and which are waiting and why. A window without
+//! runs gets a report too.
 //!
-//! A run belongs to the window in which its node was cordoned. A run that is held is in every report until it is not,
-//! so that nobody has to remember it.
+//! A run belongs to the window in which its node was cordoned. A held run appears in every report while it is held.
 
 pub mod schedule;
 
@@ -9,52 +9,53 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 
-use super::length;
 use crate::api::record::{
     FindingRecord, Maintenance, MaintenanceReport, MaintenanceReportStatus, MaintenanceStatus, OutboxEntry,
     ReportedRun, SkippedNode, WindowSpan,
 };
 use crate::api::{GateId, MessageKind, Phase, Reason, Time, Trigger};
 use crate::config::Mode;
-use crate::text::{count, list, sanitize};
+use crate::text::{count, duration, list, sanitize};
 
-/// Runs and waiting nodes that a report names.
+/// Maximum number of runs, and of waiting nodes, that a report lists.
 const MAX_LISTED: usize = 50;
-/// The same in a message: who reads it on a phone wants the worst first and a count.
+/// Maximum number of entries in a notification, which must be readable on a phone. The worst come first and the rest
+/// are counted.
 const MAX_NOTIFIED: usize = 8;
 
 crate::api::names! {
-    /// A window in one word.
+    /// The overall result of a window.
     WindowVerdict, "verdict", {
-        /// Nobody wanted anything.
+        /// No maintenance was requested.
         Quiet = "quiet",
-        /// Whoever wanted to be maintained was, and is proven.
+        /// All requested nodes were maintained and verified.
         Done = "done",
-        /// Some were not maintained, or a run is still at work.
+        /// Some nodes were not maintained, or a run is still in progress.
         Waiting = "waiting",
-        /// Mode `observe`: nothing was to be done.
+        /// The mode is `observe`, so no runs were started.
         Observed = "observed",
-        /// A run is held, or one failed: a person is needed.
+        /// A run is held or failed and needs operator action.
         Attention = "attention",
     }
 }
 
-/// What a report is made of.
+/// The input of a window report.
 #[derive(Debug, Clone, Copy)]
 pub struct WindowInput<'a> {
-    /// The opening.
+    /// The window occurrence.
     pub span: &'a WindowSpan,
-    /// The mode, as the configuration names it.
+    /// The mode, as spelled in the configuration.
     pub mode: &'a str,
-    /// All records, in any order.
+    /// All Maintenances, in any order.
     pub records: &'a [Maintenance],
     /// The leader's term.
     pub term: i64,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// Whether a report can be made: nothing that began in the window is still at work. What is held may be so for days.
+/// Whether the report can be created: no run that started in the window is still in progress. Held runs do not count,
+/// because they can stay held for days.
 #[must_use]
 pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
     let in_progress = |record: &&Maintenance| {
@@ -64,7 +65,7 @@ pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
     !input.records.iter().any(|record| in_progress(&record))
 }
 
-/// The report, with its message queued in the same write.
+/// Builds the report status. It includes the queued notification, so that one write stores both.
 #[must_use]
 pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> MaintenanceReportStatus {
     let runs = runs(input);
@@ -100,7 +101,7 @@ fn status_of(record: &Maintenance) -> MaintenanceStatus {
     record.status.clone().unwrap_or_default()
 }
 
-/// When the node was cordoned, if that was in the window.
+/// Returns when the node was cordoned, if that was within the window.
 fn started_in(span: &WindowSpan, record: &Maintenance) -> Option<Timestamp> {
     let started = started_at(record)?;
     let (from, to) = (span.starts_at.instant()?, span.ends_at.instant()?);
@@ -127,7 +128,7 @@ fn runs(input: &WindowInput<'_>) -> Vec<ReportedRun> {
 fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
     let status = status_of(record);
     let phase = record.phase();
-    // A terminal phase is entered once, so its beginning is the end.
+    // A terminal phase is entered only once, so its start is the end of the run.
     let until =
         status.step_started_at.as_ref().and_then(Time::instant).filter(|_| phase.is_terminal()).unwrap_or(input.now);
     ReportedRun {
@@ -141,14 +142,14 @@ fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
     }
 }
 
-/// The unattended wishes that are still wishes, the oldest first.
+/// Returns the unattended requests that are still pending, oldest first.
 fn skipped(input: &WindowInput<'_>) -> Vec<SkippedNode> {
     let ends = input.span.ends_at.instant().unwrap_or(input.now);
     let mut found: Vec<SkippedNode> = input
         .records
         .iter()
         .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
-        // Who asked after the window had closed could not have been served in it.
+        // A request created after the window closed does not belong to it.
         .filter(|record| requested_at(record).is_none_or(|at| at < ends))
         .map(|record| skip(input, record))
         .collect();
@@ -160,8 +161,8 @@ fn requested_at(record: &Maintenance) -> Option<Timestamp> {
     record.metadata.creation_timestamp.as_ref().map(|time| time.0)
 }
 
-/// Why gate `window` let nobody else start in this opening; none if no run of it went wrong. Once the window is closed,
-/// the findings of a wish say no more than that.
+/// Explains why the `window` gate stopped further runs in this occurrence, or returns `None` if no run failed or was
+/// held. After the window closes, a request's findings only say that it is closed.
 fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
     let in_occurrence = |record: &&Maintenance| {
         let window = record.status.as_ref().and_then(|status| status.window.as_ref());
@@ -171,18 +172,19 @@ fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
         let status = record.status.as_ref()?;
         let was_held = status.timeline.iter().any(|entry| entry.phase == Phase::Held);
         let what = match record.phase() {
-            phase @ (Phase::Failed | Phase::Held) => format!("{phase} ({})", status.outcome),
-            _ if was_held => "held for a while".to_owned(),
+            Phase::Failed => format!("failed ({})", status.outcome),
+            Phase::Held => format!("is held ({})", status.outcome),
+            _ if was_held => "was held".to_owned(),
             _ => return None,
         };
         let (name, node) = (record.metadata.name.as_deref().unwrap_or_default(), &record.spec.node_name);
-        Some(format!("{name} on {node} is or was {what}: nobody else started in this window"))
+        Some(format!("{name} on {node} {what}, so no further run started in this window"))
     })
 }
 
 fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     let status = status_of(record);
-    // The mode and the closed window stop everybody; what else stops this node is what a person can do something about.
+    // The mode and a closed window block every node. Prefer any other finding, because the user can act on it.
     let is_mode = |finding: &FindingRecord| finding.reason == Reason::ObserveMode.as_str();
     let general = |finding: &&FindingRecord| is_mode(finding) || finding.gate == GateId::Window.as_str();
     let own = status.findings.iter().filter(|one| one.blocks()).find(|finding| !general(finding));
@@ -192,7 +194,7 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     let (reason, message) = match (shown, stopped_by(input).filter(|_| closed)) {
         (_, Some(why)) => (Reason::WindowStopped.as_str().to_owned(), why),
         (Some(finding), None) => (finding.reason.clone(), finding.message.clone()),
-        (None, None) if status.message.is_empty() => (String::new(), "was never judged".to_owned()),
+        (None, None) if status.message.is_empty() => (String::new(), "not evaluated".to_owned()),
         (None, None) => (String::new(), status.message.clone()),
     };
     SkippedNode {
@@ -236,8 +238,8 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
     let by_phase = [
         (Phase::Held, "held"),
         (Phase::Failed, "not maintained"),
-        (Phase::Succeeded, "maintained and proven"),
-        (Phase::Cancelled, "called off"),
+        (Phase::Succeeded, "maintained and verified"),
+        (Phase::Cancelled, "cancelled"),
     ];
     for (phase, label) in by_phase {
         let of: Vec<&ReportedRun> = has_phase(runs, phase).collect();
@@ -252,12 +254,12 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
     let in_progress: Vec<&ReportedRun> =
         runs.iter().filter(|run| run.phase != Phase::Held && run.phase.get().is_ok_and(Phase::is_in_flight)).collect();
     if !in_progress.is_empty() {
-        parts.push(format!("still at work on {}", nodes(in_progress.iter().map(|run| run.node.as_str()))));
+        parts.push(format!("still in progress on {}", nodes(in_progress.iter().map(|run| run.node.as_str()))));
     }
     let (would, rest): (Vec<&SkippedNode>, Vec<&SkippedNode>) =
         skipped.iter().partition(|skipped| skipped.would_have_started);
     if !would.is_empty() {
-        parts.push(format!("would have begun with {}", nodes(would.iter().map(|skipped| skipped.node.as_str()))));
+        parts.push(format!("would have started {}", nodes(would.iter().map(|skipped| skipped.node.as_str()))));
     }
     if !rest.is_empty() {
         parts.push(format!(
@@ -267,19 +269,19 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
         ));
     }
     if parts.is_empty() {
-        parts.push("nobody asked for anything".to_owned());
+        parts.push("no maintenance was requested".to_owned());
     }
     let mode = match (verdict, skipped.first()) {
-        (WindowVerdict::Observed, None) => "mode observe, nothing is touched: ".to_owned(),
+        (WindowVerdict::Observed, None) => "observe mode, nothing was changed; ".to_owned(),
         (WindowVerdict::Observed, Some(oldest)) => {
-            format!("mode observe keeps kured waiting since {}: ", oldest.asked_at)
+            format!("observe mode has blocked kured since {}; ", oldest.asked_at)
         }
         _ => String::new(),
     };
     sanitize(&format!("{}: {mode}{}", input.span.opening, parts.join("; ")))
 }
 
-/// The message: the verdict line, then one line for each run and each node that waits, worst first.
+/// Builds the notification: the verdict line, then one line per run and waiting node, worst first.
 fn notification_text(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &[SkippedNode]) -> String {
     let mut lines = Vec::new();
     let rank = |run: &&ReportedRun| match run.phase.get() {
@@ -292,17 +294,17 @@ fn notification_text(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun
     worst.sort_by_key(rank);
     for run in worst {
         let help = if run.phase == Phase::Succeeded { String::new() } else { format!(" (maint show {})", run.record) };
-        let took = length(run.seconds);
+        let took = duration(run.seconds);
         let outage = run.dns.as_ref().map(|dns| dns.outage_suffix(&run.message)).unwrap_or_default();
         lines.push(format!("{} {} {} in {took}: {}{outage}{help}", run.node, run.phase, run.outcome, run.message));
     }
     for skipped in skipped {
         let since = match skipped.blocked_since.instant() {
-            Some(since) => format!(", for {}", length(input.now.duration_since(since).as_secs())),
+            Some(since) => format!(" for {}", duration(input.now.duration_since(since).as_secs())),
             None => String::new(),
         };
         let reason = if skipped.reason.is_empty() { String::new() } else { format!("{}: ", skipped.reason) };
-        lines.push(format!("{} waits{since}: {reason}{}", skipped.node, skipped.message));
+        lines.push(format!("{} waiting{since}: {reason}{}", skipped.node, skipped.message));
     }
     let mut text = message.to_owned();
     let more = lines.len().saturating_sub(MAX_NOTIFIED);
@@ -315,7 +317,7 @@ fn notification_text(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun
     text
 }
 
-/// Name of the report of an opening: the same whoever makes it, so that there is one.
+/// Returns the name of the report for an occurrence. It is deterministic, so that each occurrence has only one report.
 #[must_use]
 pub fn window_report_name(span: &WindowSpan) -> String {
     format!("window-{}", span.opening)

@@ -1,48 +1,49 @@
-//! The documents under the keys of `maint-state`.
+//! The JSON documents stored under the keys of `maint-state`.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The last known good API servers: a JSON object from name to `host:port`.
+/// Parses the last known good API servers, a JSON object that maps names to `host:port`.
 ///
 /// # Errors
-/// If it is anything else.
+/// If the text is not such an object.
 pub fn parse_api_servers(text: &str) -> Result<BTreeMap<String, String>, String> {
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
 
-/// A full sweep of the matrix in which every cell was green.
+/// A full sweep of the matrix in which every path was reachable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HealthyMatrix {
-    /// When it was swept.
+    /// The time of the sweep.
     pub at: Timestamp,
-    /// API servers.
+    /// Number of API servers.
     pub servers: usize,
-    /// Nodes.
+    /// Number of nodes.
     pub nodes: usize,
-    /// `9/9`
+    /// The summary, such as `9/9`.
     pub line: String,
 }
 
 impl HealthyMatrix {
-    /// Reads it.
+    /// Parses the stored JSON.
     ///
     /// # Errors
-    /// If the text is something else.
+    /// If the text is not a valid document.
     pub fn parse(text: &str) -> Result<Self, String> {
         serde_json::from_str(text).map_err(|error| error.to_string())
     }
 
-    /// The same but for the time.
+    /// Whether the two are equal apart from the time.
     pub(super) fn has_same_result(&self, other: &Self) -> bool {
         (self.servers, self.nodes, &self.line) == (other.servers, other.nodes, &other.line)
     }
 }
 
-/// Since when a finding about the cluster is so. Gate and reason are words of the version that wrote it.
+/// When a cluster-wide finding first appeared. Gate and reason are strings because another version may have written
+/// them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SinceEntry {
@@ -52,21 +53,21 @@ pub struct SinceEntry {
     pub reason: String,
     /// `Kind namespace/name` of the evidence.
     pub object: String,
-    /// When it was seen first.
+    /// When the finding was first observed.
     pub since: Timestamp,
 }
 
 impl SinceEntry {
-    /// Reads a list.
+    /// Parses the stored JSON list.
     ///
     /// # Errors
-    /// If the text is something else.
+    /// If the text is not a valid list of entries.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         serde_json::from_str(text).map_err(|error| error.to_string())
     }
 }
 
-/// The text of a document. What is kept here are maps of strings and flat structs, which always have one.
+/// Serializes a document. This cannot fail for the string maps and flat structs that are stored here.
 pub(super) fn to_json(document: &impl Serialize) -> String {
     serde_json::to_string(document).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! What was seen since the last write, as far as it is worth remembering.
+//! The observations since the last write that are worth persisting.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,46 +11,47 @@ use crate::config::Settings;
 use crate::facts::{Facts, Item, Node, Observation};
 use crate::matrix::{CellVerdict, Matrix, Readiness};
 
-/// What was seen.
+/// The observations to persist.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ObservedState {
-    /// API servers, where they were asked or the nodes were read.
+    /// The API servers; `None` if the nodes were not read.
     pub servers: Option<ObservedServers>,
-    /// The last sweep, if it was full and green.
+    /// The last sweep, if it was complete and healthy.
     pub matrix: Option<HealthyMatrix>,
-    /// What gates found, by gate.
+    /// The findings of each gate.
     pub gates: BTreeMap<GateId, ObservedGate>,
 }
 
-/// What was seen of API servers and of the nodes that they run on.
+/// The observed API servers and their nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ObservedServers {
-    /// Those on a known node that said they are ready: node to `host:port`.
+    /// The ready servers that run on a known node, as a map from node name to `host:port`.
     pub ready: BTreeMap<String, String>,
-    /// Names and addresses of all nodes; none where they were not read in full.
+    /// Names and addresses of all nodes; `None` if some could not be read.
     pub nodes: Option<BTreeSet<String>>,
-    /// All of them, where the labels of the nodes and the entries that the API servers keep of themselves in the
-    /// EndpointSlice `kubernetes` agree.
+    /// All API servers, if the node labels agree with the EndpointSlice `kubernetes`, which the API servers maintain
+    /// themselves.
     pub complete: Option<BTreeMap<String, String>>,
 }
 
-/// What one gate found.
+/// The findings of one gate.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ObservedGate {
-    /// Reason and object of what is not fine, and when that was seen first since the last write.
+    /// Reason and object of each finding that does not pass, and when it was first observed since the last write.
     pub open: BTreeMap<(Reason, String), Timestamp>,
-    /// It could judge: what it does not name is over.
+    /// Whether the gate reached a result. If so, findings that are missing from `open` are resolved.
     pub evaluated: bool,
 }
 
 impl ObservedState {
-    /// What facts show, and findings of a moment. Only at `start` and `settle` a gate asks all that it ever asks.
+    /// Collects observations from facts and findings. Findings count only at `start` and `settle`, the moments at which
+    /// a gate runs all its checks.
     #[must_use]
     pub fn of(facts: &Facts, evaluation: Option<(Moment, &[Finding])>, settings: &Settings, now: Timestamp) -> Self {
         let gates = match evaluation {
             Some((Moment::Start | Moment::Settle, findings)) => {
                 let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-                // A custom gate that names the node has another answer for each.
+                // A custom gate that refers to the node has a different result for each node.
                 let per_node = |gate| settings.custom.iter().any(|one| one.gate() == gate && one.is_per_node());
                 findings
                     .iter()
@@ -67,13 +68,13 @@ impl ObservedState {
         }
     }
 
-    /// Whether nothing was seen that could be written.
+    /// Whether there is nothing to write.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Adds what was seen later.
+    /// Merges in later observations.
     pub fn merge(&mut self, later: Self) {
         self.servers = later.servers.or(self.servers.take());
         self.matrix = later.matrix.or(self.matrix.take());
@@ -95,7 +96,7 @@ impl ObservedState {
 
 impl ObservedGate {
     fn of(finding: &Finding, now: Timestamp) -> Self {
-        // What the source itself tells since when needs no memory.
+        // A finding whose source reports its own start time does not need to be persisted.
         let open = matches!(finding.status, Status::Warn | Status::Unknown | Status::Block)
             && finding.since.is_none()
             && is_cluster_wide(finding);
@@ -114,7 +115,7 @@ impl ObservedServers {
         for item in value {
             match item {
                 Item::Good(node) => nodes.push(node),
-                // Whatever it is, it is there, and its addresses are not known.
+                // The malformed node exists, but its addresses are unknown.
                 Item::Malformed(_) => return Some(Self { ready: ready_servers(facts), ..Self::default() }),
             }
         }
@@ -130,7 +131,7 @@ impl ObservedServers {
         })
     }
 
-    /// Whether a server's Node is still there, by name or by address, or may be.
+    /// Whether a server's Node may still exist, matched by name or address.
     pub(super) fn may_still_exist(&self, name: &str, address: &str) -> bool {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']');
@@ -138,7 +139,8 @@ impl ObservedServers {
     }
 }
 
-/// The servers that said they are ready, by node. Others are in the settings, or nobody knows where they run.
+/// Returns the ready servers by node. A server without a node is either listed in the settings or runs at an unknown
+/// location.
 fn ready_servers(facts: &Facts) -> BTreeMap<String, String> {
     let ready = facts.api_servers.known().into_iter().flatten().filter(|server| server.readiness == Readiness::Ready);
     ready.filter_map(|server| Some((server.node.clone()?, server.address.clone()))).collect()
@@ -171,7 +173,7 @@ fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Opti
     servers.iter().map(|node| Some((node.metadata.name.clone(), address(node)?))).collect()
 }
 
-/// A sweep over every pair with nothing but green cells.
+/// Returns the summary of a sweep that covered every path and found all reachable.
 fn healthy_matrix(matrix: &Matrix) -> Option<HealthyMatrix> {
     let pairs = matrix.servers.len() * matrix.nodes.len();
     let complete = pairs > 0 && matrix.cells.len() == pairs;

@@ -1,4 +1,4 @@
-//! Since when findings are so, across restarts and across leaders.
+//! Tracks when findings first appeared, across restarts and leader changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use crate::api::{Finding, Reason, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Maintenance};
 
-/// Entries kept; of more the oldest stay, since age is what they are for.
+/// Maximum number of entries. The oldest are retained, because the entries exist to report age.
 const MAX_ENTRIES: usize = 100;
 
-/// Reasons that speak of the node that was asked about, or of nothing.
+/// Reasons that are specific to the target node or do not describe a problem.
 const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::Passed,
     Reason::NotInstalled,
@@ -62,13 +62,13 @@ const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::VirtualMachineMovedByOthers,
 ];
 
-/// Whether a finding is about the cluster: whichever node is asked about, it is the same.
+/// Whether a finding is the same for every target node.
 pub(super) fn is_cluster_wide(finding: &Finding) -> bool {
     finding.gate != crate::api::GateId::Target && !TARGET_SPECIFIC_REASONS.contains(&finding.reason)
 }
 
-/// The entries after a look. A gate that was asked has the entries that it gave now; one that could not judge keeps its
-/// old ones too, since what cannot be read is not over.
+/// Returns the entries after an observation. An evaluated gate's entries are replaced. A gate that could not be
+/// evaluated also keeps its old entries, because they may not be resolved.
 pub(super) fn next(old: Vec<SinceEntry>, observed: &ObservedState, now: Timestamp) -> Vec<SinceEntry> {
     let mut found: BTreeMap<(String, String, String), Timestamp> = BTreeMap::new();
     let key = |entry: &SinceEntry| (entry.gate.clone(), entry.reason.clone(), entry.object.clone());
@@ -82,7 +82,7 @@ pub(super) fn next(old: Vec<SinceEntry>, observed: &ObservedState, now: Timestam
     for (gate, seen) in &observed.gates {
         for ((reason, object), first) in &seen.open {
             let key = (gate.as_str().to_owned(), reason.as_str().to_owned(), object.clone());
-            // A time that is still to come was written by a clock that ran ahead.
+            // Ignore a time in the future. It was written by a clock that ran ahead.
             let since = known.get(&key).copied().filter(|since| *since <= now).unwrap_or(*first);
             found.insert(key, since);
         }
@@ -97,12 +97,13 @@ pub(super) fn next(old: Vec<SinceEntry>, observed: &ObservedState, now: Timestam
     entries
 }
 
-/// The remembered times, ready to be put into findings.
+/// The persisted start times of findings.
 #[derive(Debug, Clone, Default)]
 pub struct FindingTimes(BTreeMap<(String, String, String), Timestamp>);
 
 impl FindingTimes {
-    /// What ConfigMap `maint-state` says. Where it cannot be read nothing is remembered; gates say that it cannot.
+    /// Loads the times from the ConfigMap `maint-state`. If it is unreadable, the result is empty and the gates report
+    /// the error.
     #[must_use]
     pub fn of(facts: &Facts, settings: &Settings) -> Self {
         let text = super::data_of(facts, settings).and_then(|data| data.get(names::STATE_SINCE_KEY));
@@ -110,7 +111,7 @@ impl FindingTimes {
         Self(entries.into_iter().map(|entry| ((entry.gate, entry.reason, entry.object), entry.since)).collect())
     }
 
-    /// Fills in since when, where the finding's own source does not tell: the time of what it names first.
+    /// Sets `since` on findings that have none, using the time stored for their first evidence object.
     pub fn fill(&self, findings: &mut [Finding]) {
         if self.0.is_empty() {
             return;
@@ -123,7 +124,7 @@ impl FindingTimes {
     }
 }
 
-/// Fills in since when from a wish of the node that was asked about: its record remembers what is about that node.
+/// Sets `since` on findings from the target node's pending Maintenance, which stores the node-specific times.
 pub fn fill_since_from_request(request: &Maintenance, findings: &mut [Finding]) {
     for finding in findings.iter_mut().filter(|finding| finding.since.is_none()) {
         let Some(first) = finding.evidence.first() else { continue };
@@ -132,7 +133,7 @@ pub fn fill_since_from_request(request: &Maintenance, findings: &mut [Finding]) 
     }
 }
 
-/// The objects of a finding, each once.
+/// Returns the distinct evidence objects of a finding.
 pub(super) fn objects(finding: &Finding) -> BTreeSet<String> {
     finding.evidence.iter().map(|evidence| evidence.object.clone()).collect()
 }

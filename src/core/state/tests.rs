@@ -1,4 +1,4 @@
-//! What is remembered, what is forgotten, and what is never overwritten.
+//! Tests for what `maint-state` stores, removes and never overwrites.
 
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ fn slice(addresses: &[String]) -> Value {
         "endpoints": [{"addresses": addresses, "conditions": {"ready": true}}]})
 }
 
-/// Three servers that are ready, with all cells green.
+/// Three ready servers with all paths reachable.
 fn healthy() -> (World, Facts) {
     let mut world = World::healthy();
     let ips = addresses(&facts(&world));
@@ -82,7 +82,7 @@ fn writes_healthy_state_once() {
     let mut old: Data = first.data.iter().map(|(key, text)| ((*key).to_owned(), text.clone())).collect();
     old.insert("circuit-breaker".to_owned(), "{".to_owned());
     let again = decide(&old, &observe(&facts), 3, later(60));
-    assert_eq!(again, Decision::default(), "and a key that nobody here knows is none of our business");
+    assert_eq!(again, Decision::default(), "an unknown key is left unchanged");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn removes_a_server_only_when_its_node_is_deleted() {
     let rows: Vec<(&str, Edit, Option<&[&str]>)> = vec![
         ("all there", |_, _| {}, None),
         (
-            "no longer asked: its label is gone, its Node is not",
+            "not queried: the label was removed, but the Node exists",
             |_, facts| {
                 if let Observation::Known { value, .. } = &mut facts.api_servers {
                     value.retain(|server| server.name != "worker2");
@@ -125,7 +125,7 @@ fn removes_a_server_only_when_its_node_is_deleted() {
             None,
         ),
         (
-            "no Node at all is no answer",
+            "an empty node list is ignored",
             |world, facts| {
                 world.of(SourceId::Nodes).clear();
                 *facts = self::facts(world);
@@ -143,7 +143,7 @@ fn removes_a_server_only_when_its_node_is_deleted() {
     ];
     for (name, edit, expected) in rows {
         let (mut world, mut facts) = healthy();
-        // Addresses as in the fixture, so that nothing but the edit is a change.
+        // Use the addresses from the fixture, so that the edit is the only change.
         let known: Data = {
             let good: BTreeMap<String, String> = facts
                 .nodes
@@ -173,7 +173,7 @@ fn updates_the_address_of_a_ready_server() {
 fn replaces_an_unreadable_key_only_with_verified_data() {
     type Edit = fn(&mut Facts);
     let failed: Edit = |facts| {
-        // What the observer makes of a key that it cannot read.
+        // This is what the observer reports for an unreadable key.
         facts.api_servers =
             Observation::Failed { kind: crate::facts::FailureKind::Partial, detail: "odd".into(), at: now() };
         facts.matrix = Observation::NotAsked;
@@ -213,9 +213,9 @@ fn replaces_an_unreadable_key_only_with_verified_data() {
 #[test]
 fn records_only_complete_healthy_sweeps() {
     let rows: [(&str, fn(&mut crate::matrix::Matrix), bool); 4] = [
-        ("full and green", |_| {}, true),
-        ("one cell is red", |matrix| matrix.cells[0].verdict = CellVerdict::Broken, false),
-        ("one was not asked", |matrix| drop(matrix.cells.pop()), false),
+        ("complete and healthy", |_| {}, true),
+        ("one path is broken", |matrix| matrix.cells[0].verdict = CellVerdict::Broken, false),
+        ("one path was not checked", |matrix| drop(matrix.cells.pop()), false),
         (
             "no servers",
             |matrix| {
@@ -267,7 +267,7 @@ fn new_leader_writes_its_term_and_old_leader_writes_nothing() {
     }
 }
 
-// --- since when ---
+// --- start times of findings ---
 
 fn finding(gate: GateId, status: Status, reason: Reason, objects: &[&str]) -> Finding {
     Finding {
@@ -310,17 +310,17 @@ fn keeps_the_start_time_until_the_finding_resolves() {
     let unknown =
         || finding(GateId::LonghornVolumes, Status::Unknown, Reason::ObservationFailed, &["longhorn-volumes"]);
     let rows: Vec<(&str, Moment, Vec<Finding>, Vec<&str>)> = vec![
-        ("still so", Moment::Start, vec![degraded(&["a", "b"])], vec![a, b]),
-        ("one is over", Moment::Start, vec![degraded(&["b"])], vec![b]),
+        ("unchanged", Moment::Start, vec![degraded(&["a", "b"])], vec![a, b]),
+        ("one resolved", Moment::Start, vec![degraded(&["b"])], vec![b]),
         (
             "one more",
             Moment::Settle,
             vec![degraded(&["a", "b", "c"])],
             vec![a, b, "longhorn-volumes LonghornVolumeDegraded c 90"],
         ),
-        ("all over", Moment::Start, vec![passing(GateId::LonghornVolumes)], vec![]),
-        ("not asked", Moment::Start, vec![passing(GateId::Attachments)], vec![a, b]),
-        ("asked in part only", Moment::Verify, vec![passing(GateId::LonghornVolumes)], vec![a, b]),
+        ("all resolved", Moment::Start, vec![passing(GateId::LonghornVolumes)], vec![]),
+        ("not evaluated", Moment::Start, vec![passing(GateId::Attachments)], vec![a, b]),
+        ("partly evaluated", Moment::Verify, vec![passing(GateId::LonghornVolumes)], vec![a, b]),
         (
             "could not be read",
             Moment::Start,
@@ -334,7 +334,7 @@ fn keeps_the_start_time_until_the_finding_resolves() {
             vec!["longhorn-volumes LonghornVolumeFaulted a 90"],
         ),
         (
-            "about the target alone",
+            "specific to the target",
             Moment::Start,
             vec![finding(GateId::Target, Status::Block, Reason::TargetNotReady, &["Node worker2"])],
             vec![a, b],
@@ -363,7 +363,7 @@ fn merges_observations_between_writes() {
     let unreadable = finding(GateId::LonghornVolumes, Status::Unknown, Reason::ObservationFailed, &["x"]);
     observed.merge(found(Moment::Start, &[unreadable], later(30)));
     let decision = decide(&Data::new(), &observed, 1, later(30));
-    assert_eq!(lines(&decision.data["since"]).len(), 3, "what cannot be read is not over");
+    assert_eq!(lines(&decision.data["since"]).len(), 3, "an unreadable source does not resolve findings");
     observed.merge(found(Moment::Start, &[passing(GateId::LonghornVolumes)], later(40)));
     assert!(!decide(&Data::new(), &observed, 1, later(40)).data.contains_key("since"));
 }

@@ -1,4 +1,4 @@
-//! Openings: the single times at which a window is open.
+//! Expands windows into their individual occurrences.
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -6,29 +6,29 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::config::{Weekday, Window, Zone};
 
-/// Days before an instant on which a window may have opened that is open then: its longest length, and two for what
-/// zones differ and clocks change.
+/// How many days earlier a window that is still open may have started: the maximum duration, plus two days for time
+/// zones and clock changes.
 const DAYS_BACK: i64 = 9;
-/// Weeks looked through for one more opening. In most a window opens; where its hour does not exist it may not.
+/// Extra weeks to search for occurrences. A window can skip a week if a clock change removes its hours.
 const SPARE_WEEKS: i64 = 3;
 
-/// One opening of a window.
+/// One occurrence of a window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Occurrence {
     /// Name of the window.
     pub window: String,
-    /// The day, in the window's zone, on which it opens and to which all of it belongs.
+    /// The day on which it opens, in the window's time zone. The entire occurrence belongs to this day.
     pub day: Date,
     /// When it opens.
     pub starts_at: Timestamp,
-    /// When it closes: it is not open any more at that instant.
+    /// When it closes (exclusive).
     pub ends_at: Timestamp,
     /// The window's zone.
     pub zone: Zone,
 }
 
 impl Occurrence {
-    /// The name of this opening, the same whenever it is asked: window and day, as in `nightly-2026-11-30`.
+    /// Returns a stable ID made of the window name and the day, such as `nightly-2026-11-30`.
     #[must_use]
     pub fn id(&self) -> String {
         format!("{}-{}", self.window, self.day)
@@ -41,8 +41,8 @@ impl Occurrence {
     }
 }
 
-/// The next openings after an instant, the earliest first; those that start together in the order of the
-/// configuration. Fewer than `count` only where there is no window, or time itself ends.
+/// Returns the next `count` occurrences after `now`, earliest first, with ties in configuration order. There are fewer
+/// only without windows or at the end of the timestamp range.
 #[must_use]
 pub fn next_occurrences(windows: &[Window], now: Timestamp, count: u8) -> Vec<Occurrence> {
     let horizon = days_after(now, 7 * (i64::from(count) + SPARE_WEEKS));
@@ -52,7 +52,7 @@ pub fn next_occurrences(windows: &[Window], now: Timestamp, count: u8) -> Vec<Oc
     found
 }
 
-/// The openings that ended after `from` and at or before `to`, the earliest end first.
+/// Returns the occurrences that ended after `from` and at or before `to`, sorted by end time.
 #[must_use]
 pub fn ended(windows: &[Window], from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
     let mut found = occurrences(windows, from, to);
@@ -61,10 +61,10 @@ pub fn ended(windows: &[Window], from: Timestamp, to: Timestamp) -> Vec<Occurren
     found
 }
 
-/// All openings that end after `from` and start at or before `to`, by their start.
+/// Returns the occurrences that end after `from` and start at or before `to`, sorted by start time.
 pub(super) fn occurrences(windows: &[Window], from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
     let mut found: Vec<Occurrence> = windows.iter().flat_map(|window| of_window(window, from, to)).collect();
-    // A stable sort: those that start together stay in the order of the configuration.
+    // The sort is stable, so ties stay in configuration order.
     found.sort_by_key(|occurrence| occurrence.starts_at);
     found
 }
@@ -88,8 +88,8 @@ fn of_window(window: &Window, from: Timestamp, to: Timestamp) -> Vec<Occurrence>
     found
 }
 
-/// The opening that belongs to a day. None where its end comes no later than its start, which only a change of the
-/// clocks can do; and none where the configuration, which was checked, sets no length.
+/// Returns the occurrence for a day. Returns `None` if a clock change puts its end at or before its start, or if the
+/// window has no end, which validation rules out.
 fn on_day(window: &Window, day: Date) -> Option<Occurrence> {
     let zone = window.zone.rules();
     let starts_at = instant(zone, day, window.start.0)?;
@@ -109,7 +109,7 @@ fn instant(zone: &TimeZone, day: Date, time: jiff::civil::Time) -> Option<Timest
     zone.to_ambiguous_zoned(day.to_datetime(time)).compatible().ok().map(|zoned| zoned.timestamp())
 }
 
-/// Some days of 24 hours later, or as far as time goes.
+/// Adds a number of 24-hour days, saturating at the limits of the timestamp range.
 pub(super) fn days_after(at: Timestamp, days: i64) -> Timestamp {
     at.saturating_add(SignedDuration::from_hours(days * 24)).unwrap_or(at)
 }

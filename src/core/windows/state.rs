@@ -1,4 +1,4 @@
-//! Whether a window is open at an instant, since when, and until when.
+//! Computes whether a window is open at a given time, and the bounds of the open period.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -6,47 +6,48 @@ use super::next_occurrences;
 use super::occurrence::{Occurrence, days_after, occurrences};
 use crate::config::Window;
 
-/// How far a stretch is followed, in days: windows that touch for ever, as a daily one of 24 hours, have no end.
+/// How many days an open period is followed in each direction. A limit is needed because windows such as a daily
+/// 24-hour one never close.
 const MAX_PERIOD_DAYS: i64 = 8;
-/// How far back the last opening is looked for, in days: two weekly ones.
+/// How many days to search back for the last occurrence. This covers two weekly occurrences.
 const LOOKBACK_DAYS: i64 = 16;
 
-/// Whether unattended runs may start, as far as windows say.
+/// Whether the windows allow unattended runs to start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WindowState {
     /// A window is open.
     Open(Open),
-    /// None is.
+    /// No window is open.
     Closed(Closed),
 }
 
 /// A window is open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Open {
-    /// The opening that counts: of those that are open the one that opened first.
+    /// The open occurrence that started first.
     pub opening: Occurrence,
-    /// Since when some window is open without a gap; at most 8 days are looked back.
+    /// The start of the uninterrupted open period. The search goes back 8 days.
     pub since: Timestamp,
-    /// The hard stop: until when some window is open without a gap; at most 8 days are looked ahead.
+    /// The hard stop, which is the end of the uninterrupted open period. The search goes ahead 8 days.
     pub ends_at: Timestamp,
-    /// The last instant at which a run may start that takes as long as expected. It may be over already.
+    /// The latest time at which a run of the expected duration may start. It may be in the past.
     pub latest_start: Timestamp,
 }
 
 /// No window is open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Closed {
-    /// What closed last, if that is not long ago.
+    /// The occurrence that closed last, if it is recent.
     pub last: Option<Occurrence>,
-    /// What opens next; none without windows.
+    /// The next occurrence; `None` without windows.
     pub next: Option<Occurrence>,
 }
 
-/// The state of the windows at an instant. `expected` is how long a run is thought to take.
+/// Returns the state of the windows at `now`. `expected` is the expected duration of a run.
 #[must_use]
 pub fn state(windows: &[Window], expected: SignedDuration, now: Timestamp) -> WindowState {
     let ahead = occurrences(windows, now, days_after(now, MAX_PERIOD_DAYS));
-    // Sorted by their start, and none of them is over: the first is the one that opened first.
+    // The list is sorted by start time and has no past occurrences, so the first one opened first.
     let Some(opening) = ahead.first().filter(|opening| opening.contains(now)) else {
         let mut past = occurrences(windows, days_after(now, -LOOKBACK_DAYS), now);
         past.sort_by_key(|opening| opening.ends_at);

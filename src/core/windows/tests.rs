@@ -1,4 +1,4 @@
-//! Tables of days and zones.
+//! Table tests for windows across days and time zones.
 
 mod properties;
 
@@ -9,7 +9,8 @@ use crate::config::{Weekday, Window, Zone};
 
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
 
-/// `name days start length zone`, where a length that begins with `-` is an end: `night fri 22:00 6h UTC`.
+/// Parses `name days start duration zone`, such as `night fri 22:00 6h UTC`. A duration that starts with `-` is an end
+/// time.
 fn window(text: &str) -> Window {
     let mut words = text.split(' ');
     let mut word = || words.next().expect("five words");
@@ -34,7 +35,7 @@ fn at(text: &str) -> Timestamp {
     text.parse().unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// What the state is, as one line in the zone of the opening.
+/// Formats the state as one line, in the time zone of the occurrence.
 fn line(windows: &[Window], now: Timestamp) -> String {
     match state(windows, HOUR, now) {
         WindowState::Open(Open { opening, since, ends_at, latest_start }) => {
@@ -68,12 +69,7 @@ fn open_and_closed() {
             "open night-2026-12-04 04 22:00 to 05 04:00, start by 05 03:00",
         ),
         ("it closes", friday, "2026-12-05T04:00:00Z", "closed, next night-2026-12-11 11 22:00"),
-        (
-            "Friday's small hours are not Friday's",
-            friday,
-            "2026-12-04T01:00:00Z",
-            "closed, next night-2026-12-04 04 22:00",
-        ),
+        ("early Friday morning is closed", friday, "2026-12-04T01:00:00Z", "closed, next night-2026-12-04 04 22:00"),
         (
             "across the turn of the year",
             "night thu 22:00 6h UTC",
@@ -112,26 +108,26 @@ fn open_and_closed() {
         ),
         // Clocks: 2026-03-29 02:00 -> 03:00, 2026-10-25 03:00 -> 02:00.
         (
-            "spring: time that passes",
+            "spring: elapsed time",
             berlin,
             "2026-03-29T04:29:00Z",
             "open night-2026-03-28 28 23:30 to 29 06:30, start by 29 05:30",
         ),
         (
-            "spring: the clock",
+            "spring: wall-clock end",
             clock,
             "2026-03-29T03:29:00Z",
             "open night-2026-03-28 28 23:30 to 29 05:30, start by 29 04:30",
         ),
-        ("spring: the clock has struck", clock, "2026-03-29T03:30:00Z", "closed, next night-2026-03-29 29 23:30"),
+        ("spring: after the wall-clock end", clock, "2026-03-29T03:30:00Z", "closed, next night-2026-03-29 29 23:30"),
         (
-            "autumn: time that passes",
+            "autumn: elapsed time",
             berlin,
             "2026-10-25T03:29:00Z",
             "open night-2026-10-24 24 23:30 to 25 04:30, start by 25 03:30",
         ),
         (
-            "autumn: the clock",
+            "autumn: wall-clock end",
             clock,
             "2026-10-25T04:29:00Z",
             "open night-2026-10-24 24 23:30 to 25 05:30, start by 25 04:30",
@@ -167,12 +163,12 @@ fn open_and_closed() {
             "closed, next early-2026-11-01 01 01:00",
         ),
         (
-            "a window that the gap swallows",
+            "a window inside the gap is skipped",
             "early sun 02:30 -03:00 Europe/Berlin",
             "2026-03-29T01:15:00Z",
             "closed, next early-2026-04-05 05 02:30",
         ),
-        // Clocks of half an hour, and a day that did not exist.
+        // A 30-minute clock change, and a day that was skipped.
         (
             "half an hour",
             "night all 01:45 2h Australia/Lord_Howe",
@@ -258,7 +254,12 @@ fn next_occurrences_follow_the_calendar() {
             "2026-12-04T00:00:00Z",
             "a-2026-12-04 b-2026-12-05 b-2026-12-06",
         ),
-        ("that of today first", "a mon 22:00 6h UTC", "2026-11-30T21:59:59Z", "a-2026-11-30 a-2026-12-07 a-2026-12-14"),
+        (
+            "today's occurrence is first",
+            "a mon 22:00 6h UTC",
+            "2026-11-30T21:59:59Z",
+            "a-2026-11-30 a-2026-12-07 a-2026-12-14",
+        ),
         (
             "missed ones do not come again",
             "a mon 22:00 1h UTC",
@@ -266,7 +267,7 @@ fn next_occurrences_follow_the_calendar() {
             "a-2026-12-07 a-2026-12-14 a-2026-12-21",
         ),
         (
-            "the swallowed one is left out",
+            "an occurrence inside the gap is skipped",
             "early sun 02:30 -03:00 Europe/Berlin",
             "2026-03-23T00:00:00Z",
             "early-2026-04-05 early-2026-04-12 early-2026-04-19",

@@ -1,10 +1,10 @@
-//! Instants as people read them: by the clock of the window, and in UTC. Seconds are shown where there are some.
+//! Formats times for display, in the window's time zone and in UTC. Seconds are shown only if they are not zero.
 
 use jiff::Timestamp;
 
 use crate::config::Zone;
 
-/// `Mon 2026-11-30 23:00 CET (2026-11-30T22:00Z)`; in UTC once only.
+/// Formats as `Mon 2026-11-30 23:00 CET (2026-11-30T22:00Z)`. The second part is omitted if the zone is UTC.
 #[must_use]
 pub fn local_and_utc(at: Timestamp, zone: &Zone) -> String {
     if *zone == Zone::UTC { local(at, zone) } else { format!("{} ({})", local(at, zone), utc_time(at)) }
@@ -17,7 +17,7 @@ pub fn local(at: Timestamp, zone: &Zone) -> String {
     at.to_zoned(zone.rules().clone()).strftime(format).to_string()
 }
 
-/// `Mon 23:00 CET`, beside a date.
+/// Formats as `Mon 23:00 CET`, for use next to a date.
 #[must_use]
 pub fn local_time(at: Timestamp, zone: &Zone) -> String {
     let format = if is_full_minute(at) { "%a %H:%M %Z" } else { "%a %H:%M:%S %Z" };

@@ -1,8 +1,8 @@
-//! A compiled expression that pays for what it handles.
+//! A compiled CEL expression with a cost budget.
 //!
-//! The interpreter has no limit of its own. So every variable, field and literal that is read, and all that is put into
-//! a list or a map, is passed through a function that takes its size off a budget. Each loop runs over such values and
-//! each new value is made of them: once the budget is spent, or taken away, the expression soon ends.
+//! The interpreter has no limits of its own. Every variable, field, literal, list element and map entry therefore
+//! passes through a function that charges its size to a budget. All loops and new values depend on such values, so the
+//! expression ends soon after the budget is spent or revoked.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,34 +12,34 @@ use cel::common::types::{CelBool, CelBytes, CelList, CelMap, CelOptional, CelStr
 use cel::common::value::{CowVal, Val};
 use cel::{Context, Env, ExecutionError, FunctionContext, IdedExpr, Value};
 
-/// Our own functions; no expression can spell their names.
+/// Names of the injected functions. An expression cannot call them by name.
 const CHARGE: &str = "@pay";
 const EQUALS: &str = "==";
-/// Names that are no variables: types, and the namespace of `optional.of`.
+/// Identifiers that are not variables: types, and the namespace of `optional.of`.
 const BUILT_IN: &[&str] =
     &["bool", "bytes", "double", "int", "list", "map", "null_type", "optional", "string", "type", "uint"];
-/// Nesting that the parser allows.
+/// Maximum nesting depth for the parser.
 const MAX_DEPTH: u16 = 32;
-/// What a value costs beside its content, in bytes.
+/// The fixed cost of a value in bytes, in addition to its content.
 const VALUE_BYTES: usize = 64;
 
 type Function =
     Box<dyn for<'c, 'v> Fn(&mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, ExecutionError> + Send + Sync>;
 
-/// The bytes that an expression has handled. Clones share them.
+/// Counts the bytes that an expression has processed. Clones share the counter.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Budget(Arc<AtomicUsize>);
 
 impl Budget {
-    /// How many it may.
+    /// The limit.
     pub(super) const BYTES: usize = 64 * 1024 * 1024;
 
-    /// Takes away what is left.
+    /// Revokes the remaining budget.
     pub(super) fn revoke(&self) {
         self.0.store(Self::BYTES, Ordering::Relaxed);
     }
 
-    /// Whether nothing is left.
+    /// Whether the budget is exhausted.
     pub(super) fn is_spent(&self) -> bool {
         self.0.load(Ordering::Relaxed) >= Self::BYTES
     }
@@ -75,7 +75,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    /// The error is the rest of a sentence about the expression.
+    /// Compiles `source`. The error is worded to follow "the expression".
     pub(super) fn compile(source: &str, variable: &'static str, budget: &Budget) -> Result<Self, String> {
         let env = Arc::new(Env::stdlib());
         let mut tree = env.parser().max_recursion_depth(MAX_DEPTH).parse(source).map_err(|all| {
@@ -86,27 +86,27 @@ impl Program {
         let (mut context, budget) = (Context::with_env(env), budget.clone());
         let pay: Function = Box::new(move |call| {
             let paid = call.args.pop().filter(|value| budget.charge(value.as_ref()));
-            paid.ok_or_else(|| ExecutionError::function_error(CHARGE, "the budget is spent"))
+            paid.ok_or_else(|| ExecutionError::function_error(CHARGE, "the budget is exhausted"))
         });
         for (name, function) in [(CHARGE, pay), (EQUALS, Box::new(equals))] {
-            context.add_function(name, function).map_err(|error| format!("cannot be limited: {error}"))?;
+            context.add_function(name, function).map_err(|error| format!("cannot be instrumented: {error}"))?;
         }
         Ok(Self { tree, variable, context })
     }
 
-    /// Evaluates it.
+    /// Evaluates the expression with its variable bound to `value`.
     pub(super) fn run(&mut self, value: Value) -> Result<Value, ExecutionError> {
         self.context.add_variable_from_value(self.variable, value);
         self.context.resolve(&self.tree)
     }
 }
 
-/// Values of different types are an error: else `status != false` would pass for ever where the status is `'False'`.
+/// Equality that fails on mismatched types. Otherwise `status != false` would always pass when the status is `'False'`.
 fn equals<'c, 'v>(call: &mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, ExecutionError> {
     let [left, right] = call.args.as_slice() else { return Err(ExecutionError::MissingArgumentOrTarget) };
     let types = [left.get_type().name(), right.get_type().name()];
     let numbers = types.iter().all(|name| ["int", "uint", "double"].contains(name));
-    // An optional is never null, not even an empty one.
+    // An optional is never null, even if it is empty.
     let optional = [left, right].iter().any(|value| value.as_ref().downcast_ref::<CelOptional>().is_some());
     if types[0] == types[1] || numbers || (types.contains(&"null_type") && !optional) {
         return Ok(CowVal::owned(CelBool::from(left == right)));
@@ -114,7 +114,7 @@ fn equals<'c, 'v>(call: &mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, 
     Err(ExecutionError::no_such_overload(EQUALS, types.map(str::to_owned).into()))
 }
 
-/// Puts our functions into a tree, and finds the names that mean nothing.
+/// Injects the budget and equality functions into a syntax tree, and rejects unknown names.
 struct Rewriter<'a> {
     bound: Vec<String>,
     env: &'a Arc<Env>,
@@ -134,14 +134,15 @@ impl Rewriter<'_> {
         Ok(())
     }
 
-    /// Rewrites what is below a node, and says whether its own value is to be paid for.
+    /// Rewrites the children of a node. Returns whether the node's own value must be charged.
     fn visit_children(&mut self, tree: &mut IdedExpr) -> Result<bool, String> {
         match &mut tree.expr {
             Expr::Literal(_) => return Ok(true),
             Expr::Ident(name) if self.bound.contains(name) => return Ok(true),
-            // The interpreter knows a macro by where its accumulator stands; what is in that was paid for.
+            // The interpreter recognizes a macro by the position of its accumulator. The accumulator's content is
+            // already charged.
             Expr::Ident(name) if name.starts_with('@') || BUILT_IN.contains(&name.as_str()) => {}
-            Expr::Ident(name) => return Err(format!("has the unknown variable `{name}`")),
+            Expr::Ident(name) => return Err(format!("uses the unknown variable `{name}`")),
             // A field costs its own size, not that of its object.
             Expr::Select(select) => return self.visit_children(&mut select.operand),
             Expr::List(list) => list.elements.iter_mut().try_for_each(|element| self.visit_and_charge(element))?,
@@ -175,7 +176,9 @@ impl Rewriter<'_> {
                     wrap(tree, operators::LOGICAL_NOT);
                 }
             }
-            Expr::Struct(_) | Expr::Unspecified => return Err("builds a message, of which there are none".to_owned()),
+            Expr::Struct(_) | Expr::Unspecified => {
+                return Err("constructs a message, which is not supported".to_owned());
+            }
         }
         Ok(false)
     }
@@ -185,10 +188,10 @@ impl Rewriter<'_> {
             Some(Expr::Ident(space)) if space == "optional" => format!("optional.{}", call.func_name),
             _ => call.func_name.clone(),
         };
-        // The library tells which functions it has only by refusing a second one of that name.
+        // The library reveals that a function exists only by rejecting a second one with the same name.
         let is_free = || Context::with_env(Arc::clone(self.env)).add_function(&name, || true).is_ok();
         if name.starts_with(char::is_alphabetic) && is_free() {
-            return Err(format!("has the unknown function `{name}`"));
+            return Err(format!("uses the unknown function `{name}`"));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Where the cluster is and who we are: from a kubeconfig, or from a pod's service account.
+//! The cluster address and credentials, loaded from a kubeconfig or a pod's service account.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,47 +13,48 @@ use crate::ports::Servers;
 use crate::probe::ProbeIdentity;
 use crate::runtime::Clock;
 
-/// Limit for TCP and TLS, in seconds.
+/// Timeout for the TCP and TLS handshakes, in seconds.
 const CONNECT_SECONDS: u64 = 5;
-/// Limit for silence while an answer is awaited, in seconds. Each call has a shorter one of its own; the longest are an
-/// eviction, which a webhook may hold for 30 s, and a watch, whose silence counts as its end after 45 s.
+/// Read timeout, in seconds. Each call has a shorter timeout of its own. The longest are an eviction, which a webhook
+/// may delay for 30s, and a watch, which ends after 45s of silence.
 const READ_SECONDS: u64 = 50;
-/// Limit for a request that is not taken, in seconds.
+/// Write timeout, in seconds.
 const WRITE_SECONDS: u64 = 15;
-/// Limit of the first question to a cluster, in seconds.
+/// Timeout of the first request to a cluster, in seconds.
 const FIRST_REQUEST_SECONDS: u64 = 10;
-/// A name that every API server's certificate has where it lacks the server's own address (kubeadm, k3s, RKE2).
+/// A name in every API server's certificate (kubeadm, k3s, RKE2). It is used if the certificate lacks the server's
+/// address.
 pub const FALLBACK_SERVER_NAME: &str = "kubernetes.default.svc";
 
-/// Which cluster, as a person says it.
+/// The user's options for connecting to a cluster.
 #[derive(Debug, Clone, Default)]
 pub struct AccessOptions {
-    /// A kubeconfig file; none takes `KUBECONFIG`, then `~/.kube/config`, then the pod's service account.
+    /// A kubeconfig file. The default is `KUBECONFIG`, then `~/.kube/config`, then the pod's service account.
     pub kubeconfig: Option<PathBuf>,
-    /// A context of it; none takes its current one.
+    /// The kubeconfig context. The default is the current context.
     pub context: Option<String>,
-    /// Whose credentials the matrix is asked with.
+    /// The identity used for matrix probes.
     pub probe: ProbeIdentity,
 }
 
-/// A way to the cluster: builds clients, sends nothing itself.
+/// The connection settings for a cluster. It builds clients and sends no requests itself.
 #[derive(Debug, Clone)]
 pub struct Access {
     config: Config,
-    /// What a person calls it.
+    /// The display name.
     name: String,
 }
 
 impl Access {
-    /// Loads it.
+    /// Loads the connection settings.
     ///
     /// # Errors
-    /// If there is no kubeconfig, it has no such context, or it switches verification off.
+    /// If there is no kubeconfig, the context does not exist, or certificate verification is disabled.
     pub async fn load(options: &AccessOptions) -> Result<Self, ClientError> {
         let kubeconfig = match &options.kubeconfig {
             Some(path) => Some(Kubeconfig::read_from(path).map_err(bad_kubeconfig)?),
-            // A file that a person names and that is not there is an error, even in a pod: the pod's own cluster may be
-            // another one.
+            // A missing file named by the user is an error even in a pod, because the pod may run in a different
+            // cluster.
             None => match Kubeconfig::from_env().map_err(bad_kubeconfig)? {
                 Some(kubeconfig) => Some(kubeconfig),
                 None => from_home(options)?,
@@ -77,10 +78,10 @@ impl Access {
         Ok(Self { name, ..Self::from_config(config)? })
     }
 
-    /// Takes a configuration that was made elsewhere, and sets what every client of maint needs.
+    /// Applies maint's client settings to an existing configuration.
     ///
     /// # Errors
-    /// If it switches verification off.
+    /// If the configuration disables certificate verification.
     pub fn from_config(mut config: Config) -> Result<Self, ClientError> {
         if config.accept_invalid_certs {
             return Err(ClientError::Insecure { server: config.cluster_url.to_string() });
@@ -88,29 +89,29 @@ impl Access {
         config.connect_timeout = Some(Duration::from_secs(CONNECT_SECONDS));
         config.read_timeout = Some(Duration::from_secs(READ_SECONDS));
         config.write_timeout = Some(Duration::from_secs(WRITE_SECONDS));
-        // Else the time that a connection lay idle counts as silence.
+        // Otherwise the idle time of a connection counts toward the read timeout.
         config.reset_reader_on_write = true;
-        // Retrying is the driver loop's: kube's own would hold a request for minutes.
+        // The reconciler retries. kube's own retries would delay a request for minutes.
         config.default_retry = false;
-        // Audit logs show who asked what.
+        // Identify maint in audit logs.
         let agent = http::HeaderValue::from_static(concat!("maint/", env!("CARGO_PKG_VERSION")));
         config.headers.push((http::header::USER_AGENT, agent));
-        Ok(Self { config, name: "a given configuration".to_owned() })
+        Ok(Self { config, name: "a custom configuration".to_owned() })
     }
 
-    /// URL of the server that calls go to: a load balancer, or one of the API servers.
+    /// Returns the URL of the configured server, which is a load balancer or an API server.
     #[must_use]
     pub fn server(&self) -> String {
         self.config.cluster_url.to_string()
     }
 
-    /// Where it leads, for people: `context k3s (https://10.0.0.1:6443/)`.
+    /// Describes the cluster for display, such as `context k3s (https://10.0.0.1:6443/)`.
     #[must_use]
     pub fn source(&self) -> String {
         format!("{} ({})", self.name, self.server())
     }
 
-    /// The same way without any credentials.
+    /// Returns a copy without credentials.
     #[must_use]
     pub fn anonymous(&self) -> Self {
         let mut other = self.clone();
@@ -118,7 +119,7 @@ impl Access {
         other
     }
 
-    /// The same way with the token in a file as the only credentials. It is read again at least once a minute.
+    /// Returns a copy that authenticates only with a token file. The file is reread at least once a minute.
     #[must_use]
     pub fn with_token_file(&self, path: &Path) -> Self {
         let mut other = self.anonymous();
@@ -126,16 +127,15 @@ impl Access {
         other
     }
 
-    /// The client for calls.
+    /// Builds the general client.
     ///
     /// # Errors
-    /// If it cannot be built.
+    /// If the client cannot be built.
     pub fn client(&self) -> Result<kube::Client, ClientError> {
         map_build_error(kube::Client::try_from(self.config.clone()), &self.config)
     }
 
-    /// The kind of client that single API servers are asked with, for the server of the configuration: tests need no
-    /// certificate then.
+    /// Builds an unpooled client for the configured server, so that tests need no certificate.
     #[cfg(test)]
     pub(crate) fn unpooled(&self) -> Result<kube::Client, ClientError> {
         map_build_error(unpooled(&self.config), &self.config)
@@ -148,7 +148,7 @@ impl Servers for Access {
     fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<kube::Client, ClientError> {
         let mut config = self.config.clone();
         config.cluster_url = server_url(address)?;
-        // A name that the kubeconfig gives is a person's word; ours only stands in.
+        // A server name in the kubeconfig takes precedence over the fallback.
         if config.tls_server_name.is_none() {
             config.tls_server_name = tls_server_name.map(str::to_owned);
         }
@@ -156,22 +156,22 @@ impl Servers for Access {
     }
 }
 
-/// `https://host:port`, and nothing else.
+/// Converts `host:port` to `https://host:port` and rejects any other form.
 fn server_url(address: &str) -> Result<http::Uri, ClientError> {
     let bad = |detail: &str| ClientError::BadAddress { address: one_line(address), detail: detail.to_owned() };
-    let authority: http::uri::Authority = address.parse().map_err(|_| bad("wanted host:port"))?;
+    let authority: http::uri::Authority = address.parse().map_err(|_| bad("expected host:port"))?;
     if address.contains('@') {
-        return Err(bad("it must not contain credentials"));
+        return Err(bad("credentials are not allowed"));
     }
     if authority.port().is_none() {
-        return Err(bad("it has no port"));
+        return Err(bad("the port is missing"));
     }
     http::Uri::builder()
         .scheme("https")
         .authority(authority)
         .path_and_query("/")
         .build()
-        .map_err(|_| bad("wanted host:port"))
+        .map_err(|_| bad("expected host:port"))
 }
 
 fn map_build_error(client: kube::Result<kube::Client>, config: &Config) -> Result<kube::Client, ClientError> {
@@ -181,7 +181,7 @@ fn map_build_error(client: kube::Result<kube::Client>, config: &Config) -> Resul
     })
 }
 
-/// `~/.kube/config`; none where it does not exist and nobody wants a context of it.
+/// Reads `~/.kube/config`. Returns `None` if it does not exist and no context was requested.
 fn from_home(options: &AccessOptions) -> Result<Option<Kubeconfig>, ClientError> {
     match Kubeconfig::read() {
         Ok(kubeconfig) => Ok(Some(kubeconfig)),
@@ -214,11 +214,11 @@ async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Resul
     })
 }
 
-/// Loads the access, builds the client for calls, and asks one cheap question, so that a cluster that cannot be asked
-/// at all is one clear error instead of a page of unknowns.
+/// Loads the settings, builds the general client and sends one cheap request. An unreachable cluster then causes one
+/// clear error instead of many unknown findings.
 ///
 /// # Errors
-/// As [`Access::load`]; and if the server does not answer, cannot be verified, or rejects our credentials.
+/// As for [`Access::load`], and if the server does not respond, cannot be verified, or rejects the credentials.
 pub async fn connect(options: &AccessOptions, clock: &Clock) -> Result<(Access, kube::Client), ClientError> {
     let access = Access::load(options).await?;
     let client = access.client()?;
@@ -226,12 +226,11 @@ pub async fn connect(options: &AccessOptions, clock: &Clock) -> Result<(Access, 
     Ok((access, client))
 }
 
-/// The same for one API server at its own address, `host:port`, when the configured one does not answer: another one may.
-/// Each request has a connection of its own. Verification is never switched off; where the certificate does not name the
-/// address, it must have the name that every API server's has.
+/// Like [`connect`], but for one API server at `host:port`, for use when the configured server does not respond. Each
+/// request opens a new connection. The certificate must contain the address or [`FALLBACK_SERVER_NAME`].
 ///
 /// # Errors
-/// As [`connect`]; and if the address cannot be understood.
+/// As for [`connect`], and if the address is invalid.
 pub async fn connect_at(
     options: &AccessOptions,
     address: &str,
@@ -258,13 +257,14 @@ async fn check_connection(server: &str, client: &kube::Client, clock: &Clock) ->
             Err(ClientError::Credentials { detail: failure.detail })
         }
         exchange => match exchange.into_answer() {
-            // Only 401 says that nothing will work; a hardened cluster may forbid /version and allow the rest.
+            // Only a 401 means that no request will work. A hardened cluster may forbid /version and allow the rest.
             ProbeResult::Response(response) if response.status == 401 => {
                 Err(ClientError::Forbidden { server, detail: format!("HTTP 401: {}", one_line(&response.body)) })
             }
             ProbeResult::Response(_) => Ok(()),
             ProbeResult::TimedOut { seconds } => {
-                Err(ClientError::Unreachable { server, detail: format!("no answer within {seconds} s") })
+                let detail = format!("no response within {}", maint_core::text::duration(seconds));
+                Err(ClientError::Unreachable { server, detail })
             }
             ProbeResult::NoConnection { detail } | ProbeResult::NotSent { detail } => {
                 Err(ClientError::Unreachable { server, detail })

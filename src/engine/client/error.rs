@@ -1,22 +1,22 @@
-//! Why there is no client, or none that can be used.
+//! Errors from building a client or connecting to the cluster.
 
-/// Why the cluster cannot be asked at all.
+/// Why the cluster cannot be queried at all.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// Neither a kubeconfig nor a pod's service account.
-    #[error("no kubeconfig, and not in a pod: {detail}")]
+    /// Neither a kubeconfig nor a pod's service account was found.
+    #[error("no kubeconfig found, and not running in a pod: {detail}")]
     NoKubeconfig {
         /// What was tried.
         detail: String,
     },
-    /// There is a kubeconfig, and it cannot be used.
-    #[error("the kubeconfig cannot be used: {detail}")]
+    /// The kubeconfig is invalid.
+    #[error("invalid kubeconfig: {detail}")]
     BadKubeconfig {
         /// What is wrong.
         detail: String,
     },
     /// The named or current context does not exist.
-    #[error("the kubeconfig has no context `{context}`; it has: {}", list(known))]
+    #[error("the kubeconfig has no context `{context}`; available contexts: {}", list(known))]
     UnknownContext {
         /// The name as given.
         context: String,
@@ -24,25 +24,25 @@ pub enum ClientError {
         known: Vec<String>,
     },
     /// The kubeconfig has no current context, and none was named.
-    #[error("the kubeconfig names no current context; it has: {}", list(known))]
+    #[error("the kubeconfig has no current context; available contexts: {}", list(known))]
     NoContext {
         /// The contexts that exist.
         known: Vec<String>,
     },
-    /// The kubeconfig switches certificate verification off.
-    #[error("the kubeconfig switches off certificate verification for {server}")]
+    /// The kubeconfig disables certificate verification.
+    #[error("the kubeconfig disables certificate verification for {server}")]
     Insecure {
         /// URL of the server.
         server: String,
     },
-    /// Credentials could not be had: an exec plug-in failed, a token file is missing.
-    #[error("credentials cannot be had: {detail}")]
+    /// Credentials could not be loaded, for example because an exec plugin failed or a token file is missing.
+    #[error("cannot load credentials: {detail}")]
     Credentials {
         /// The error's text.
         detail: String,
     },
-    /// An address that is no `host:port`.
-    #[error("`{address}` is no address of an API server: {detail}")]
+    /// An address is not in the form `host:port`.
+    #[error("invalid API server address `{address}`: {detail}")]
     BadAddress {
         /// The address as given.
         address: String,
@@ -50,35 +50,35 @@ pub enum ClientError {
         detail: String,
     },
     /// The client could not be built.
-    #[error("the client for {server} cannot be built: {detail}")]
+    #[error("cannot build a client for {server}: {detail}")]
     Build {
         /// URL of the server.
         server: String,
         /// The error's text.
         detail: String,
     },
-    /// No connection.
-    #[error("the API server {server} does not answer: {detail}")]
+    /// The connection failed.
+    #[error("cannot reach the API server {server}: {detail}")]
     Unreachable {
         /// URL of the server.
         server: String,
         /// The error's text.
         detail: String,
     },
-    /// Its certificate could not be verified.
-    #[error("the certificate of the API server {server} fails: {detail}")]
+    /// The server's certificate could not be verified.
+    #[error("cannot verify the certificate of the API server {server}: {detail}")]
     Tls {
         /// URL of the server.
         server: String,
         /// The error's text.
         detail: String,
     },
-    /// It rejects the credentials.
-    #[error("the API server {server} refuses us: {detail}")]
+    /// The server rejected the credentials.
+    #[error("the API server {server} rejected the credentials: {detail}")]
     Forbidden {
         /// URL of the server.
         server: String,
-        /// What it answered.
+        /// The server's response.
         detail: String,
     },
 }
@@ -88,14 +88,14 @@ fn list(names: &[String]) -> String {
 }
 
 impl ClientError {
-    /// Whether waiting may help: a server that starts answers nobody, has no certificate yet, or knows nobody yet. What is
-    /// wrong with a kubeconfig stays wrong.
+    /// Whether a retry may succeed. A server that is starting may not yet respond, have its certificate, or
+    /// authenticate clients. Kubeconfig errors are permanent.
     #[must_use]
     pub const fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Tls { .. } | Self::Forbidden { .. })
     }
 
-    /// Label of metrics and Events.
+    /// Returns the label used in metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
@@ -112,32 +112,38 @@ impl ClientError {
         }
     }
 
-    /// What helps, for people: one sentence or command.
+    /// Returns a one-line remedy for the user.
     #[must_use]
     pub fn remedy(&self) -> String {
         match self {
             Self::NoKubeconfig { .. } => {
-                "give --kubeconfig PATH, set KUBECONFIG, or run maint in a pod with a service \
-                                          account; to judge files instead of a cluster: maint check --from PATH"
+                "pass --kubeconfig PATH, set KUBECONFIG, or run maint in a pod with a service account; to check \
+                 files instead of a cluster: maint check --from PATH"
                     .to_owned()
             }
-            Self::BadKubeconfig { .. } => "kubectl config view shows what kubectl makes of it".to_owned(),
+            Self::BadKubeconfig { .. } => "inspect it with kubectl config view".to_owned(),
             Self::UnknownContext { .. } | Self::NoContext { .. } => {
-                "give one of them with --context, or kubectl config use-context NAME".to_owned()
+                "select a context with --context, or run kubectl config use-context NAME".to_owned()
             }
-            Self::Insecure { .. } => "maint sends its credentials only to servers it can verify: remove \
-                                      insecure-skip-tls-verify and give certificate-authority(-data)"
-                .to_owned(),
-            Self::Credentials { .. } => "kubectl auth whoami uses the same credentials and tells more".to_owned(),
-            Self::BadAddress { .. } => "write it as host:port in [control_plane] api_servers".to_owned(),
-            Self::Build { .. } => "check proxy-url, certificates and keys of the kubeconfig".to_owned(),
+            Self::Insecure { .. } => {
+                "maint sends credentials only to verified servers; remove insecure-skip-tls-verify and set \
+                 certificate-authority(-data)"
+                    .to_owned()
+            }
+            Self::Credentials { .. } => "test the same credentials with kubectl auth whoami".to_owned(),
+            Self::BadAddress { .. } => "use host:port in [control_plane] api_servers".to_owned(),
+            Self::Build { .. } => "check proxy-url, the certificates and the keys in the kubeconfig".to_owned(),
             Self::Unreachable { .. } => {
-                "kubectl get --raw /version asks the same server; is it up, and is the way to it open?".to_owned()
+                "check that the server is running and reachable: kubectl get --raw /version".to_owned()
             }
-            Self::Tls { .. } => "the cluster's CA must sign the certificate, and it must name the address; \
-                                 tls-server-name in the kubeconfig can name another"
-                .to_owned(),
-            Self::Forbidden { .. } => "kubectl auth whoami shows who we are; a token may have expired".to_owned(),
+            Self::Tls { .. } => {
+                "the certificate must be signed by the cluster's CA and contain the address; to verify another \
+                 name, set tls-server-name in the kubeconfig"
+                    .to_owned()
+            }
+            Self::Forbidden { .. } => {
+                "a token may have expired; check the identity with kubectl auth whoami".to_owned()
+            }
         }
     }
 }

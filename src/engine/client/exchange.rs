@@ -1,4 +1,4 @@
-//! One request and its answer, with a limit in time and size: kube's own helpers lose headers and mix up errors.
+//! Sends one request with time and size limits. kube's own helpers drop headers and conflate errors.
 
 use std::time::Duration;
 
@@ -10,21 +10,21 @@ use maint_core::matrix::classify::{ProbeResult, Response, one_line};
 use super::{Failure, FailureClass, classify};
 use crate::runtime::Clock;
 
-/// How an exchange ended.
+/// The result of a request.
 #[derive(Debug)]
 pub enum Exchange {
-    /// Head and body (or its allowed beginning).
+    /// A response whose body was read, up to the size limit.
     Complete {
         /// Status, version and headers.
         head: http::response::Parts,
-        /// The body, at most as many bytes as were allowed.
+        /// The body, up to the size limit.
         body: Vec<u8>,
-        /// Whether the body was longer.
+        /// Whether the body exceeded the limit.
         truncated: bool,
     },
-    /// The head came, and the body was cut off.
+    /// The headers arrived, but reading the body failed.
     Interrupted {
-        /// Status code of the head.
+        /// The status code of the response.
         status: http::StatusCode,
         /// What went wrong.
         failure: Failure,
@@ -36,7 +36,7 @@ pub enum Exchange {
 }
 
 impl Exchange {
-    /// As the pure part judges it.
+    /// Converts the result to the form that `maint_core` classifies.
     #[must_use]
     pub fn into_answer(self) -> ProbeResult {
         match self {
@@ -59,7 +59,7 @@ impl Exchange {
     }
 }
 
-/// A header as text; empty if it is not there or no text.
+/// Returns a header as text, or an empty string if it is missing or not text.
 pub(crate) fn header(head: &http::response::Parts, name: &http::HeaderName) -> String {
     head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }
@@ -80,7 +80,7 @@ pub async fn get(
     let request = match request.body(Body::empty()) {
         Ok(request) => request,
         Err(error) => {
-            let detail = one_line(&format!("the request cannot be built: {error}"));
+            let detail = one_line(&format!("cannot build the request: {error}"));
             return Exchange::Failed(Failure { class: FailureClass::Credentials, detail });
         }
     };

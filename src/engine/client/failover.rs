@@ -1,7 +1,7 @@
-//! One client over several ways to the API: when one does not answer, the next request goes the next way.
+//! A client that fails over between several API endpoints.
 //!
-//! The server that reboots may be the one that we talk to. Nothing is retried here: a request that failed has failed,
-//! and whoever sent it looks at the world again. Only the *next* request takes another way.
+//! The rebooting node may host the API server in use. A failed request is not retried here, because the caller must
+//! read the cluster state again. Only the next request goes to another endpoint.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -13,12 +13,12 @@ use http::{Request, Response};
 use kube::client::Body;
 use tower::{BoxError, Service};
 
-/// Which of several ways the next request goes. Clones share it.
+/// Selects the endpoint for the next request. Clones share the selection.
 #[derive(Debug, Clone, Default)]
 pub struct Rotation(Arc<AtomicUsize>);
 
 impl Rotation {
-    /// The way of the next request, of so many.
+    /// Starts an attempt on the current one of `endpoints` endpoints.
     pub fn start_attempt(&self, endpoints: usize) -> EndpointAttempt {
         EndpointAttempt {
             current: Arc::clone(&self.0),
@@ -29,8 +29,7 @@ impl Rotation {
     }
 }
 
-/// One request's way. It moves on to the next one unless told that an answer came: also when the request is dropped
-/// because its time is over.
+/// One request's use of an endpoint. Dropping it without a response, for example on a timeout, advances the rotation.
 #[derive(Debug)]
 #[must_use]
 pub struct EndpointAttempt {
@@ -41,13 +40,13 @@ pub struct EndpointAttempt {
 }
 
 impl EndpointAttempt {
-    /// Index of the way; none where there is none.
+    /// Returns the index of the endpoint, or `None` if there are no endpoints.
     #[must_use]
     pub const fn index(&self) -> Option<usize> {
         self.position.checked_rem(self.endpoints)
     }
 
-    /// An answer came. Taken as a whole, so that the request's future owns it from the beginning.
+    /// Records that a response arrived. It takes `self`, so that the request's future owns the attempt from the start.
     pub fn mark_responded(mut self) {
         self.responded = true;
     }
@@ -56,14 +55,14 @@ impl EndpointAttempt {
 impl Drop for EndpointAttempt {
     fn drop(&mut self) {
         if !self.responded {
-            // Of many requests that fail on one way, one moves on.
+            // If several requests fail on one endpoint, the rotation advances only once.
             let next = self.position.wrapping_add(1);
             let _ = self.current.compare_exchange(self.position, next, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 }
 
-/// Requests through the way that answered last.
+/// Sends requests to the endpoint that responded last.
 #[derive(Clone)]
 pub struct Failover {
     endpoints: Arc<Vec<kube::Client>>,
@@ -71,7 +70,7 @@ pub struct Failover {
 }
 
 impl Failover {
-    /// A client that begins with the first way. Without any way every request fails.
+    /// Builds a client that starts with the first endpoint. Without endpoints, every request fails.
     #[must_use]
     pub fn client(endpoints: Vec<kube::Client>) -> kube::Client {
         kube::Client::new(Self { endpoints: Arc::new(endpoints), rotation: Rotation::default() }, "default")
@@ -91,7 +90,7 @@ impl Service<Request<Body>> for Failover {
         let attempt = self.rotation.start_attempt(self.endpoints.len());
         let client = attempt.index().and_then(|index| self.endpoints.get(index)).cloned();
         Box::pin(async move {
-            let client = client.ok_or("no way to the API is known")?;
+            let client = client.ok_or("no API endpoint is known")?;
             let response = client.send(request).await?;
             attempt.mark_responded();
             Ok(response)
@@ -125,7 +124,7 @@ mod tests {
         let client = Failover::client(vec![endpoint("a", false), endpoint("b", true)]);
         assert_eq!(responder(&client).await, None, "nothing is retried");
         assert_eq!(responder(&client).await.as_deref(), Some("b"));
-        assert_eq!(responder(&client).await.as_deref(), Some("b"), "it stays where it works");
+        assert_eq!(responder(&client).await.as_deref(), Some("b"), "it keeps using the working endpoint");
     }
 
     #[tokio::test]

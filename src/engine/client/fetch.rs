@@ -1,33 +1,33 @@
-//! Plain GETs beside the API: a Prometheus behind us, an Alertmanager, kured's own metrics.
+//! Plain GET requests outside the Kubernetes API: Prometheus, Alertmanager and kured's metrics.
 
 use std::future::Future;
 use std::sync::OnceLock;
 
 use reqwest::{Client, redirect};
 
-/// Bytes of an answer that are read; one that is longer is none.
+/// Maximum response size in bytes. A larger response is an error.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
 
-/// Fetches a URL. Nothing is retried, no redirect is followed, no proxy is used. How long it may take is the caller's.
+/// Fetches a URL without retries, redirects or a proxy. The caller sets the timeout.
 pub trait Fetch: Send + Sync + 'static {
-    /// Status and body.
+    /// Returns the status code and the body.
     ///
     /// # Errors
-    /// In words, where there was no whole answer.
+    /// A message, if no complete response arrived.
     fn get(&self, url: &str) -> impl Future<Output = Result<(u16, Vec<u8>), String>> + Send;
 }
 
-/// Over HTTP.
+/// Implements [`Fetch`] over HTTP.
 #[derive(Debug, Default)]
 pub struct HttpFetch(OnceLock<Client>);
 
 impl HttpFetch {
-    /// Built at the first use, so that what is missing for it costs that use and not the service.
+    /// Builds the client on first use, so that a failure affects only that request and not the service.
     fn client(&self) -> Result<Client, String> {
         if let Some(client) = self.0.get() {
             return Ok(client.clone());
         }
-        // Without a provider reqwest panics; a second one is refused, which is fine.
+        // reqwest panics without a provider. Installing it again is harmless.
         crate::client::install_crypto_provider();
         let built = Client::builder()
             .redirect(redirect::Policy::none())
@@ -35,12 +35,13 @@ impl HttpFetch {
             .no_proxy()
             .user_agent(concat!("maint/", env!("CARGO_PKG_VERSION")))
             .build()
-            .map_err(|error| format!("no HTTP client: {error}"))?;
+            .map_err(|error| format!("cannot build the HTTP client: {error}"))?;
         Ok(self.0.get_or_init(|| built).clone())
     }
 }
 
-/// reqwest's own sentence says only that sending failed; refused, DNS or certificate is in its causes.
+/// reqwest's message only says that sending failed. The causes show whether the connection, DNS or the certificate
+/// failed.
 fn with_cause(error: reqwest::Error) -> String {
     crate::notify::causes(&error.without_url())
 }
@@ -53,7 +54,7 @@ impl Fetch for HttpFetch {
         while let Some(chunk) = response.chunk().await.map_err(with_cause)? {
             body.extend_from_slice(&chunk);
             if body.len() > BODY_LIMIT {
-                return Err(format!("an answer of more than {} MiB", BODY_LIMIT / 1024 / 1024));
+                return Err(format!("the response exceeds {} MiB", BODY_LIMIT / 1024 / 1024));
             }
         }
         Ok((status, body))

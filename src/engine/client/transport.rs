@@ -1,4 +1,4 @@
-//! What went wrong below HTTP, told from the chain of errors that kube hands up.
+//! Classifies failures below HTTP by inspecting kube's error chain.
 
 use std::error::Error as StdError;
 
@@ -7,38 +7,38 @@ use maint_core::matrix::classify::one_line;
 /// Why a request has no response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// In what way.
+    /// The kind of failure.
     pub class: FailureClass,
     /// The texts of all causes, outermost first.
     pub detail: String,
 }
 
-/// The token of an account cannot be had; nothing was sent.
+/// A service account token could not be obtained, so nothing was sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no token for service account {account}: {why}")]
 pub struct NoToken {
     /// `namespace/name`
     pub account: String,
-    /// Why.
+    /// The cause.
     pub why: String,
 }
 
-/// In what way a request failed below HTTP.
+/// The kind of a failure below HTTP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailureClass {
-    /// A limit of the connection was reached.
+    /// The connection timed out.
     Timeout,
-    /// The certificate is good but does not name the address.
+    /// The certificate is trusted but does not contain the address.
     TlsName,
     /// Any other TLS failure.
     Tls,
-    /// Credentials could not be had; nothing was sent.
+    /// Credentials could not be loaded, so nothing was sent.
     Credentials,
-    /// Refused, reset, cut, no route, no such name.
+    /// The connection was refused, reset or closed, or routing or name resolution failed.
     Connection,
 }
 
-/// Classifies an error of a client.
+/// Classifies a client error.
 #[must_use]
 pub fn classify(error: &kube::Error) -> Failure {
     let mut class = match error {
@@ -49,7 +49,7 @@ pub fn classify(error: &kube::Error) -> Failure {
     let mut next: Option<&(dyn StdError + 'static)> = Some(error);
     while let Some(cause) = next {
         let text = cause.to_string();
-        // Many wrappers repeat the text of their cause; once is enough for people.
+        // Many wrappers repeat the text of their cause. Keep it only once.
         texts.retain(|known| !known.ends_with(&text) || known == &text);
         if texts.last() != Some(&text) {
             texts.push(text);
@@ -62,7 +62,8 @@ pub fn classify(error: &kube::Error) -> Failure {
     Failure { class, detail: one_line(&texts.join(": ")) }
 }
 
-/// `io::Error::source` skips the error it wraps, which is just the one that tells TLS from the rest.
+/// Returns the next cause. `io::Error::source` would skip the wrapped error, which is the one that identifies TLS
+/// failures.
 fn inner<'a>(cause: &'a (dyn StdError + 'static)) -> Option<&'a (dyn StdError + 'static)> {
     match cause.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref) {
         Some(wrapped) => Some(wrapped),

@@ -1,11 +1,9 @@
-//! A client that makes a connection of its own for each request.
+//! A client that opens a new connection for each request.
 //!
-//! The raw answer of a kubelet to a fresh dial ends the connection to the API server without saying so beforehand
-//! (`Connection: close` is missing), so the next request over a pooled one fails now and then: a race that looks like a
-//! broken path. kube's own stack always pools.
+//! A kubelet's raw response to a new dial ends the connection to the API server without `Connection: close`. With
+//! pooling, the next request sometimes fails, which looks like a broken path. kube's own stack always pools.
 //!
-//! What costs (files, keys, trust) is read once for the client, not for each request; later handshakes with the same
-//! server resume the first one's TLS session.
+//! Files, keys and trust roots are loaded once per client. Later handshakes resume the first TLS session.
 
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client;
@@ -14,11 +12,11 @@ use kube::Config;
 use kube::client::{Body, ConfigExt as _};
 use tower::{BoxError, ServiceBuilder};
 
-/// The client of a configuration, with kube's own layers and the configuration's limits. Proxy and retries of the
-/// configuration are not taken over: both would stand between us and the one server.
+/// Builds a client with kube's layers and the configured timeouts. It ignores the proxy and retry settings, so that
+/// each request goes directly to one server.
 ///
 /// # Errors
-/// If certificates, keys or credentials cannot be used. Nothing is sent.
+/// If the certificates, keys or credentials are unusable. No request is sent.
 pub(super) fn unpooled(config: &Config) -> kube::Result<kube::Client> {
     let mut connector = TimeoutConnector::new(config.rustls_https_connector()?);
     connector.set_connect_timeout(config.connect_timeout);

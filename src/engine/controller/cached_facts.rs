@@ -1,4 +1,4 @@
-//! The last whole look of a drain, for as long as evictions may still rest on it.
+//! Caches the last full refresh of a drain for as long as evictions may be based on it.
 
 use std::time::Duration;
 
@@ -10,39 +10,39 @@ use maint_core::plan::Step;
 
 use crate::runtime::{Clock, Instant};
 
-/// How long who goes next may be chosen anew on it. What is chosen last still has two seconds to be sent.
+/// How long partial refreshes may use the cache. This leaves two seconds to send the last evictions.
 const MAX_AGE: Duration = Duration::from_secs(8);
-/// When the world is looked at as a whole again at the latest: the gates of `cordoned` are asked at least so often.
+/// Maximum interval between full refreshes, and so between evaluations of the gates at `cordoned`.
 const FULL_REFRESH_INTERVAL: SignedDuration = SignedDuration::from_secs(10);
 
-/// A whole look whose gates agreed to evictions.
+/// A full refresh whose gates allowed evictions.
 pub(super) struct CachedFacts {
-    /// What was seen, and over it what was read anew since.
+    /// The facts, updated by later partial refreshes.
     pub(super) facts: Facts,
-    /// When the gates were asked.
+    /// When the gates were evaluated.
     pub(super) at: Instant,
-    /// When they are asked again at the latest.
+    /// When the next full refresh is due.
     pub(super) refresh_at: Timestamp,
     /// What the drain waits for.
     pub(super) awaits: DrainTriggers,
-    /// What people had said by then.
+    /// The generation of the Maintenance at that time.
     generation: Option<i64>,
 }
 
 impl CachedFacts {
-    /// Of a look and the step that was decided on it just now; none where its gates did not agree.
+    /// Caches the facts that `step` was just decided on. Returns `None` if the gates did not pass.
     pub(super) fn of(facts: Facts, record: &Maintenance, step: &Step, clock: &Clock) -> Option<Self> {
         let awaits = step.awaits.clone()?;
         let refresh_at = clock.now().saturating_add(FULL_REFRESH_INTERVAL).unwrap_or(Timestamp::MAX);
         Some(Self { facts, at: clock.instant(), refresh_at, awaits, generation: record.metadata.generation })
     }
 
-    /// Whether it is young enough, and nobody has said anything since.
+    /// Whether the cache is recent enough and the Maintenance is unchanged.
     pub(super) fn is_usable(&self, record: &Maintenance, now: Instant) -> bool {
         now.duration_since(self.at) < MAX_AGE && self.matches_generation(record)
     }
 
-    /// Whether nobody has said anything since: a wish to cancel, or to delete the record, is a new generation.
+    /// Whether the generation is unchanged. A cancel or a deletion increments it.
     pub(super) fn matches_generation(&self, record: &Maintenance) -> bool {
         self.generation == record.metadata.generation
     }

@@ -1,4 +1,5 @@
-//! A watch on the slices of DNS while a run is in flight: a gap between two looks is counted too. It wakes nobody.
+//! Watches the DNS EndpointSlices during a run, so that outages between two refreshes are counted. It triggers no
+//! reconcile.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,7 +10,7 @@ use tokio::sync::watch;
 use super::watch::{SILENCE_LIMIT, WatchEvent, WatchTarget, Watches, watch_with_gaps};
 use crate::runtime::Clock;
 
-/// The tally of one run, and the watch that adds to it; a handle.
+/// A handle to the DNS tally of one run and the watch that updates it.
 #[derive(Clone)]
 pub(super) struct DnsWatch {
     watches: Option<Arc<dyn Watches>>,
@@ -19,7 +20,7 @@ pub(super) struct DnsWatch {
 }
 
 impl DnsWatch {
-    /// Of the DNS in this namespace; nothing is watched before [`Self::want`].
+    /// Creates the watch for the DNS in `namespace`. It starts only after [`Self::set_enabled`].
     pub(super) fn new(watches: Option<Arc<dyn Watches>>, namespace: String) -> Self {
         Self {
             watches,
@@ -29,7 +30,7 @@ impl DnsWatch {
         }
     }
 
-    /// Begins to watch, or ends it for good: a run is in flight once.
+    /// Starts or permanently stops the watch. A run is in progress only once.
     pub(super) fn set_enabled(&self, enabled: bool) {
         self.enabled.send_if_modified(|now| std::mem::replace(now, enabled) != enabled);
     }
@@ -38,7 +39,7 @@ impl DnsWatch {
         self.tally.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Watches while it is wanted.
+    /// Runs the watch while it is enabled.
     pub(super) async fn run(&self, clock: &Clock) -> Infallible {
         let mut enabled = self.enabled.subscribe();
         let started = enabled.wait_for(|enabled| *enabled).await.is_ok();

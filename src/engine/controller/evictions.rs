@@ -1,8 +1,8 @@
-//! Evictions on their way: sent lane by lane, and each answer handed on at once.
+//! Sends the evictions that a step requests and reports each response immediately.
 //!
-//! A step says what is to be sent; here it is only put on the wire: at most [`Wire::at_a_time`], at most one of a lane,
-//! and not longer than [`VALID`] after the gates were asked. The next step replaces what has not been sent. What the API
-//! answered is remembered for the next step.
+//! At most [`SendContext::max_parallel`] evictions are in flight, and at most one per queue. None is sent later than
+//! [`MAX_GATE_AGE`] after the gates were evaluated. Each step replaces the unsent evictions and receives the responses
+//! so far.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
@@ -21,56 +21,56 @@ use crate::execute::{Fenced, PodPresence};
 use crate::leader::LeaseGuard;
 use crate::runtime::{Clock, Instant};
 
-/// What a step asked for is sent within this time of its gates or not at all: as long as they may count as asked.
+/// How long a gate evaluation authorizes evictions. An eviction that is not sent by then is dropped.
 pub(super) const MAX_GATE_AGE: Duration = Duration::from_secs(10);
-/// A pod whose eviction came to nothing is not asked for again within this time, whatever a step says: the least pause that
-/// steps make themselves.
+/// Minimum delay before retrying a failed eviction, whatever a step requests. It equals the shortest delay that steps
+/// use.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(200);
-/// How long an answer is waited for when the watch shows already what came of it.
+/// How long to wait for a response after the watch has shown the result.
 const RESPONSE_GRACE: Duration = Duration::from_secs(2);
-/// How long nothing is sent after an API server that sheds load said no time, and at most whatever it says.
+/// The default and maximum pause after the API server throttles an eviction.
 const THROTTLE_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// The evictions of one run; a handle.
+/// A handle to the evictions of one run.
 #[derive(Clone, Default)]
 pub(super) struct Evictions(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
     state: Mutex<State>,
-    /// Something is to be sent.
+    /// Notified when evictions are submitted.
     submitted: Notify,
-    /// One fewer is on its way.
+    /// Notified when an eviction completes.
     completed: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    /// Asked for and not sent yet.
+    /// Submitted but not sent yet.
     queue: VecDeque<Eviction>,
-    /// Until when it may be sent.
+    /// The deadline for sending them.
     until: Option<Instant>,
-    /// Before then nothing is sent at all: the API server sheds load.
+    /// The end of the pause after the API server throttled a request.
     not_before: Option<Instant>,
-    /// The cordon was seen gone since the present look began.
+    /// Whether the cordon was removed since the current refresh started.
     withdrawn: bool,
-    /// On their way, by uid.
+    /// The evictions in flight, by pod UID.
     in_flight: BTreeMap<String, EvictionQueue>,
-    /// When an eviction last came to nothing, by uid.
+    /// The time of the last failed eviction, by pod UID.
     refused: BTreeMap<String, Instant>,
-    /// What the API answered, and what it did not answer yet.
+    /// The responses so far, and the requests that are still open.
     answers: EvictionHistory,
 }
 
-/// What sending needs.
+/// The dependencies for sending evictions.
 pub(super) struct SendContext<'a, F> {
     pub(super) fenced: &'a F,
     pub(super) guard: &'a LeaseGuard,
     pub(super) clock: &'a Clock,
     pub(super) pods: &'a PodWatch,
-    /// At most so many evictions are on their way at the same time (`[run] parallel_evictions`).
+    /// Maximum number of evictions in flight (`[run] parallel_evictions`).
     pub(super) max_parallel: usize,
-    /// Told of each answer.
+    /// Informed of each response.
     pub(super) triggers: &'a RequeueTriggers,
 }
 
@@ -79,7 +79,7 @@ impl Evictions {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is to be sent until then; it replaces what has not been sent yet.
+    /// Replaces the unsent evictions with these, which may be sent until `until`.
     pub(super) fn submit(&self, evictions: &[Eviction], until: Instant, clock: &Clock) {
         let now = clock.instant();
         let mut state = self.lock();
@@ -93,25 +93,25 @@ impl Evictions {
         self.0.submitted.notify_one();
     }
 
-    /// The cordon is gone: nothing more is sent that rests on a look from before now, also where that look, or the write of
-    /// its record, is still under way.
+    /// Handles the removal of the cordon. No eviction based on an earlier refresh is sent, even if that refresh or its
+    /// status write is still in progress.
     pub(super) fn withdraw(&self) {
         let mut state = self.lock();
         state.withdrawn = true;
         state.queue.clear();
     }
 
-    /// A look begins: it sees for itself what was withdrawn for.
+    /// Marks the start of a refresh, which observes the cordon itself and so clears the withdrawal.
     pub(super) fn start_refresh(&self) {
         self.lock().withdrawn = false;
     }
 
-    /// What the API answered, and what it did not answer yet.
+    /// Returns the responses so far, and the requests that are still open.
     pub(super) fn answers(&self) -> EvictionHistory {
         self.lock().answers.clone()
     }
 
-    /// Forgets all answers: the pods of another phase are other pods.
+    /// Clears the responses, which do not apply to the pods of another phase.
     pub(super) fn forget(&self) {
         let mut state = self.lock();
         if state.in_flight.is_empty() {
@@ -119,7 +119,7 @@ impl Evictions {
         }
     }
 
-    /// Waits until none is on its way: whatever else is done to the node comes after them.
+    /// Waits until no eviction is in flight, so that other changes to the node come after them.
     pub(super) async fn wait_until_idle(&self) {
         loop {
             let completed = self.0.completed.notified();
@@ -130,7 +130,7 @@ impl Evictions {
         }
     }
 
-    /// Sends what is asked for, for ever.
+    /// Sends submitted evictions forever.
     pub(super) async fn send<F: Fenced>(&self, context: &SendContext<'_, F>) -> Infallible {
         let mut in_flight = Vec::new();
         loop {
@@ -145,7 +145,7 @@ impl Evictions {
         }
     }
 
-    /// The next one that may be sent, which is on its way from now on.
+    /// Takes the next eviction that may be sent and marks it as in flight.
     fn next(&self, now: Instant, max_parallel: usize) -> Option<Eviction> {
         let mut state = self.lock();
         if state.until.is_none_or(|until| until <= now) {
@@ -164,7 +164,7 @@ impl Evictions {
         Some(eviction)
     }
 
-    /// One eviction, from the last look at its pod to its answer.
+    /// Processes one eviction, from the final check of its pod to the response.
     async fn process<F: Fenced>(&self, context: &SendContext<'_, F>, eviction: Eviction) {
         let answer = match context.pods.state_of(&eviction.uid) {
             WatchedPodState::Gone => Some(EvictionResponse::Gone),
@@ -175,7 +175,7 @@ impl Evictions {
         self.complete(context, eviction, answer);
     }
 
-    /// Sends it. An answer that was lost is no reason to wait where the watch shows what came of it.
+    /// Sends an eviction. If the watch shows the result, a lost response does not delay the drain.
     async fn send_one<F: Fenced>(
         &self,
         context: &SendContext<'_, F>,
@@ -189,7 +189,7 @@ impl Evictions {
         };
         tokio::select! {
             biased;
-            // Without the lease nothing was sent, and nothing is to be remembered of it.
+            // An error means that the Lease was lost and nothing was sent, so there is nothing to record.
             answer = fenced.evict(guard, pods.node(), eviction, presence) => answer.ok(),
             () = shown => Some(if pods.state_of(&eviction.uid) == WatchedPodState::Gone { EvictionResponse::Gone } else { EvictionResponse::Accepted }),
         }
@@ -229,8 +229,8 @@ impl Evictions {
     }
 }
 
-/// Waits until at least one of them is there, which is taken out. They are polled in the order in which they were sent,
-/// few as they are: a simulated night is the same night whatever carries them.
+/// Waits until at least one future completes, and removes the completed ones. It polls in the order of sending, so that
+/// simulations are reproducible with any transport.
 async fn wait_for_any<F: Future<Output = ()>>(in_flight: &mut Vec<Pin<Box<F>>>) {
     poll_fn(|context| {
         let before = in_flight.len();
@@ -240,7 +240,7 @@ async fn wait_for_any<F: Future<Output = ()>>(in_flight: &mut Vec<Pin<Box<F>>>) 
     .await;
 }
 
-/// Answers that are about us or the API server and not about the pod: the next one would be answered alike.
+/// Whether a response concerns maint or the API server instead of the pod, so that other evictions would fail too.
 const fn affects_all_pods(answer: &EvictionResponse) -> bool {
     matches!(
         answer,

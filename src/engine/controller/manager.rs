@@ -1,4 +1,4 @@
-//! The controller: finds the records that need something done, starts a driver for each, and wakes them.
+//! Finds the Maintenances that need work, starts a reconciler for each, and wakes the reconcilers on changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,48 +26,47 @@ use crate::leader::LeaseGuard;
 use crate::ports::Observe;
 use crate::runtime::Env;
 
-/// How often the records are listed when no watch wakes the controller.
+/// Interval between lists of the Maintenances when no watch event arrives.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
-/// Pause after a list that failed.
+/// Delay after a failed list.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Why the controller ended.
+/// Why the controller stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ControllerEnd {
-    /// The lease is lost: the process must end.
+    /// The Lease was lost, and the process must exit.
     LeaseLost,
-    /// Another leader's term is in a record: ours is over.
+    /// A Maintenance carries the term of a newer leader.
     Superseded,
-    /// A run waits for another leader, since our own pod is on its node; no driver is at work any more.
+    /// A run needs another leader, because this pod is on its node. All reconcilers have stopped.
     HandOver,
-    /// The tasks were asked to stop; no driver is at work any more.
+    /// Shutdown was requested. All reconcilers have stopped.
     Stopped,
 }
 
-/// Starts and wakes drivers while the lease holds.
+/// Starts and wakes reconcilers while this replica holds the Lease.
 pub struct Controller<O, F, R> {
-    /// The world.
+    /// Access to the cluster.
     pub ports: Arc<Ports<O, F, R>>,
-    /// The watches that wake; none where nothing can be watched.
+    /// The watches that wake the controller; `None` if watching is unavailable.
     pub watches: Option<Arc<dyn Watches>>,
-    /// Wakes the controller now and then, beside its own clock; none in a simulated night. What it does when it is
-    /// woken is the same as ever: no decision rests on a tick.
+    /// An additional periodic wake-up; `None` in a simulation. No decision depends on it.
     pub ticks: Option<Arc<Notify>>,
     /// Time and tasks.
     pub env: Env,
-    /// The lease.
+    /// The Lease guard.
     pub guard: LeaseGuard,
     /// The settings.
     pub settings: Arc<Settings>,
-    /// Takes messages out.
+    /// Dispatches notifications.
     pub dispatcher: Arc<Dispatcher>,
-    /// Where our own pod runs, where known.
+    /// Where this pod runs, if known.
     pub placement: Option<LeaderPlacement>,
-    /// The leader's memory, and Events.
+    /// The destinations of Events and observations.
     pub sinks: Sinks,
 }
 
-/// Whom a watch wakes.
+/// The reconcilers that a watch event wakes.
 enum WakeTarget {
     Record(String),
     All,
@@ -85,7 +84,7 @@ where
     F: Fenced + 'static,
     R: Records + RebootRequests + 'static,
 {
-    /// Runs until the lease is lost, or the tasks are asked to stop. When it ends, none of its drivers is at work.
+    /// Runs until the Lease is lost or shutdown is requested. All reconcilers have stopped when it returns.
     pub async fn run(self) -> ControllerEnd {
         let lost = self.guard.child_token();
         let stopping = self.env.tasks.stopping();
@@ -109,7 +108,7 @@ where
                     RESYNC_INTERVAL
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "could not list the records");
+                    tracing::warn!(%error, "failed to list Maintenances");
                     RETRY_DELAY
                 }
             };
@@ -127,7 +126,7 @@ where
                     });
                     all.for_each(|(_, known)| known.wake.notify_one());
                 }
-                // Whoever waited for that run looks now, not at its next time.
+                // Runs that waited for the finished run are reconciled immediately.
                 () = finished_signal.notified() => running.values().for_each(|known| known.wake.notify_one()),
                 () = tick(self.ticks.as_deref()) => {}
                 () = self.env.clock.sleep(wait) => {}
@@ -142,7 +141,7 @@ where
                 watching.abort();
             }
             reconciler.handle.abort();
-            // Giving the Lease up comes after the last guarded request, so the end is waited for.
+            // Wait for the task, because the Lease may be released only after the last guarded request.
             let _ = reconciler.handle.await;
         }
         ended
@@ -184,7 +183,7 @@ where
             let finished_signal = Arc::clone(finished_signal);
             let handle = self.env.tasks.spawn(async move {
                 let end = reconciler.run().await;
-                // Its record may be gone, or it may be to be taken out and started anew.
+                // Wake the manager, so that it removes this task or restarts it.
                 finished_signal.notify_one();
                 end
             });
@@ -193,7 +192,7 @@ where
         }
     }
 
-    /// Nothing is left to do or to tell.
+    /// Whether the Maintenance has no work or notifications left.
     fn is_complete(&self, record: &Maintenance) -> bool {
         let has_finalizer =
             record.metadata.finalizers.as_ref().is_some_and(|all| all.iter().any(|one| one == plan::FINALIZER));
@@ -208,12 +207,11 @@ where
         Some(self.env.tasks.spawn(async move {
             let mut known = BTreeMap::new();
             watch(&*watches, &clock, &WatchTarget::Records, |record| {
-                // What a driver itself wrote wakes nobody: it would look at the whole world once more after each write,
-                // and where that look writes again, for ever.
-                // kured's question is another replica's to write down.
+                // Ignore the reconciler's own status writes. Each would cause a full refresh, which could write again
+                // and loop forever. The annotation for kured's query does count, because another replica may write it.
                 let WatchEvent { name, revision: asked, mut annotations, .. } = record;
                 let seen = (asked, annotations.remove(names::ANNOTATION_ASKED));
-                // A full queue means that the controller is awake already; the name comes again with the next watch.
+                // A full queue means that the manager is already awake. The next watch reports the name again.
                 if known.get(&name) != Some(&seen) && changed.try_send(WakeTarget::Record(name.clone())).is_ok() {
                     known.insert(name, seen);
                 }
@@ -222,8 +220,8 @@ where
         }))
     }
 
-    /// kured's lock is an annotation of its DaemonSet, under a key that its flags name: any annotation wakes. How soon a
-    /// lock is seen is how soon `go` turns into no.
+    /// Wakes all reconcilers when any DaemonSet annotation changes, because the key of kured's lock is configurable.
+    /// The sooner a lock is observed, the sooner `go` is withdrawn.
     fn watch_locks(&self, changed: mpsc::Sender<WakeTarget>) -> Option<JoinHandle<Option<()>>> {
         let watches = self.watches.clone()?;
         let clock = self.env.clock.clone();
@@ -231,7 +229,7 @@ where
             let mut known = BTreeMap::new();
             watch(&*watches, &clock, &WatchTarget::DaemonSets, |set| {
                 let WatchEvent { name, annotations, .. } = set;
-                // What is seen for the first time is no change; the drivers look by themselves then.
+                // The first event for a DaemonSet is not a change. The reconcilers read the initial state themselves.
                 let same = known.get(&name).is_none_or(|before| *before == annotations);
                 if same || changed.try_send(WakeTarget::All).is_ok() {
                     known.insert(name, annotations);
@@ -271,7 +269,7 @@ where
     }
 }
 
-/// The next tick; never, where there are none.
+/// Waits for the next tick, or forever if there are no ticks.
 async fn tick(ticks: Option<&Notify>) {
     match ticks {
         Some(ticks) => ticks.notified().await,
@@ -279,7 +277,7 @@ async fn tick(ticks: Option<&Notify>) {
     }
 }
 
-/// Takes finished drivers out; says so if one of them found that we no longer lead.
+/// Removes finished reconcilers. Returns the reason if one of them requires the controller to stop.
 async fn reap(running: &mut BTreeMap<String, RunningReconciler>) -> Option<ControllerEnd> {
     let finished: Vec<String> = running
         .iter()
@@ -295,9 +293,9 @@ async fn reap(running: &mut BTreeMap<String, RunningReconciler>) -> Option<Contr
             Ok(Some(ReconcilerEnd::Superseded)) => return Some(ControllerEnd::Superseded),
             Ok(Some(ReconcilerEnd::LeaseLost) | None) => return Some(ControllerEnd::LeaseLost),
             Ok(Some(ReconcilerEnd::HandOver)) => return Some(ControllerEnd::HandOver),
-            Ok(Some(end)) => tracing::info!(record = name, ?end, "Finished"),
-            // A panic ends that driver only; the next look starts it anew.
-            Err(error) => tracing::error!(record = name, %error, "a driver broke"),
+            Ok(Some(end)) => tracing::info!(record = name, ?end, "reconciler finished"),
+            // A panic ends only that reconciler. The next list restarts it.
+            Err(error) => tracing::error!(record = name, %error, "reconciler panicked"),
         }
     }
     None

@@ -1,4 +1,4 @@
-//! Looks at the cluster between runs while leading: read, decide ([`maint_core::monitor`]), write, tell, wait.
+//! Monitors the cluster between runs while this replica is the leader. [`maint_core::monitor`] decides what to report.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,38 +18,38 @@ use crate::execute::WriteError;
 use crate::notify::Metrics;
 use crate::ports::{Observe, Wanted};
 
-/// Pause after a delivery could not be written down.
+/// Delay after a failure to record a delivery.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
-/// Least time between two looks, whatever wakes.
+/// Minimum interval between polls.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long after a look proofs are still written: it said that nobody has halted.
+/// How long after a poll nodes may be marked as verified. The poll showed that there was no halt.
 const VERIFY_WITHIN: Duration = Duration::from_secs(5);
 
-/// Makes post-checks and sweeps.
+/// Runs post-checks and sweeps.
 pub struct Monitor<O, F, R> {
-    /// The world; it is only observed.
+    /// Access to the cluster, used only for reading.
     pub ports: Arc<Ports<O, F, R>>,
-    /// Reports, proofs and messages.
+    /// Writes reports and verifications, and sends notifications.
     pub context: ReportContext,
     /// The settings.
     pub settings: Arc<Settings>,
-    /// The watches that wake; none where nothing can be watched.
+    /// The watches that trigger a poll; `None` if watching is unavailable.
     pub watches: Option<Arc<dyn Watches>>,
-    /// The leader's memory, and Events.
+    /// The destinations of Events and observations.
     pub sinks: Sinks,
-    /// What `/metrics` shows.
+    /// The values that `/metrics` exports.
     pub metrics: Arc<Metrics>,
 }
 
 impl<O: Observe, F, R> Monitor<O, F, R> {
-    /// Never ends by itself.
+    /// Runs until it is dropped.
     pub async fn run(self) {
         let servers_changed = Notify::new();
         tokio::join!(biased; self.watch_servers(&servers_changed), Box::pin(self.poll_loop(&servers_changed)));
     }
 
-    /// An API server leaves the EndpointSlice `kubernetes` when it stops, and again when it starts, until it is ready. A
-    /// look at that moment sees a restart that is over long before the next one.
+    /// Triggers a poll when the EndpointSlice `kubernetes` changes. An API server is missing from it while stopped or
+    /// starting, so this catches restarts that are shorter than the poll interval.
     async fn watch_servers(&self, changed: &Notify) {
         let Some(watches) = &self.watches else { return };
         let mut known = None;
@@ -66,7 +66,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
             (&self.context.clock, MonitorState::default(), ReportOutboxes::default());
         loop {
             let wait = self.poll(&mut memory, &mut outboxes).await.unwrap_or_else(|error| {
-                tracing::warn!(category = error.category(), %error, "could not look after post-checks and sweeps");
+                tracing::warn!(category = error.category(), %error, "failed to run post-checks and sweeps");
                 let no_response =
                     matches!(error, WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. });
                 memory.record_failed_poll(no_response.then(|| clock.now()))
@@ -85,7 +85,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         }
     }
 
-    /// Our reports, with what was delivered written down.
+    /// Lists the monitor's reports and records their delivery results.
     async fn reports(&self, outboxes: &mut ReportOutboxes) -> Result<Vec<MaintenanceReport>, WriteError> {
         let mut reports = self.context.reports.list().await?;
         reports.retain(monitor::is_monitor_report);
@@ -97,7 +97,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         Ok(reports)
     }
 
-    /// One look; gives the time until the next.
+    /// Polls once and returns the delay until the next poll.
     async fn poll(&self, memory: &mut MonitorState, outboxes: &mut ReportOutboxes) -> Result<Duration, WriteError> {
         let (ReportContext { clock, guard, .. }, settings) = (&self.context, &*self.settings);
         let reports = self.reports(outboxes).await?;
@@ -129,7 +129,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         if let Some(report) = &step.expired
             && let Err(error) = self.context.reports.delete(guard, report).await
         {
-            tracing::warn!(category = error.category(), %error, "could not delete an old report");
+            tracing::warn!(category = error.category(), %error, "failed to delete an expired report");
         }
         Ok(step.next_poll_in)
     }
@@ -142,17 +142,23 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         };
         let written = reports.write_status(guard, &stored, status).await?;
         if written.status.as_ref().is_none_or(|status| status.check.is_none()) {
-            let remedy = "the API dropped status.check, so its CRD is an older one: maint crds | kubectl apply -f -";
+            let remedy = "the API server dropped status.check because the CRD is outdated; update it: maint crds | \
+                 kubectl apply -f -";
             return Err(WriteError::Invalid(remedy.to_owned()));
         }
-        tracing::info!(report = written.metadata.name, verdict = status.verdict, message = status.message, "Reporting");
+        tracing::info!(
+            report = written.metadata.name,
+            verdict = status.verdict,
+            message = status.message,
+            "report updated"
+        );
         if let Some(note) = events::of_report(report, &written, clock.now()) {
             self.sinks.events.offer(note);
         }
         Ok(())
     }
 
-    /// What is not written now follows from the next look again.
+    /// Marks nodes as verified. The next poll retries any that are left.
     async fn mark_verified(&self, verifications: &[VerifiedBoot]) {
         let ReportContext { reports, guard, clock, .. } = &self.context;
         let until = clock.instant() + VERIFY_WITHIN;
@@ -160,7 +166,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
             match reports.mark_verified(guard, verification).await {
                 Ok(()) | Err(WriteError::Conflict(_) | WriteError::NotFound(_)) => {}
                 Err(error) => {
-                    tracing::warn!(node = verification.node, category = error.category(), %error, "did not write a proof");
+                    tracing::warn!(node = verification.node, category = error.category(), %error, "failed to mark the node as verified");
                 }
             }
             if clock.instant() >= until {

@@ -1,7 +1,8 @@
-//! The messages of one record: offered to delivery after each write, marked in the next one.
+//! Connects an object's outbox to delivery. Notifications are submitted after each write, and their results are
+//! recorded in the next write.
 //!
-//! The driver stays the only writer of its record. Delivering never holds a run up: what could not be delivered is
-//! tried again by delivery itself and only ever shows up here as a mark.
+//! The reconciler remains the only writer of its Maintenance. The delivery queues handle retries, so delivery never
+//! blocks a run.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,23 +17,23 @@ use tokio::sync::{Notify, mpsc};
 use crate::notify::{Delivery, DeliveryOutcome};
 use crate::runtime::Env;
 
-/// Takes messages out for all records, and brings what came of them back to the driver that waits for it.
+/// Submits notifications for all objects and routes each result to the reconciler that owns it.
 pub struct Dispatcher {
     delivery: Delivery,
     receivers: Vec<String>,
     boxes: Mutex<BTreeMap<String, Mailbox>>,
-    /// The runs in flight, by name. They outlast their drivers, which end with the Lease.
+    /// The runs in progress, by name. They outlive their reconcilers, which stop when the Lease is lost.
     in_flight: Mutex<BTreeMap<String, Maintenance>>,
 }
 
-/// What came back for one record.
+/// The delivery results for one object.
 struct Mailbox {
     outcomes: Vec<DeliveryOutcome>,
     wake: Arc<Notify>,
 }
 
 impl Dispatcher {
-    /// Starts to sort what comes back.
+    /// Starts the task that routes delivery results.
     pub fn start(
         env: &Env,
         delivery: Delivery,
@@ -55,7 +56,7 @@ impl Dispatcher {
 
     fn route(&self, outcome: DeliveryOutcome) {
         self.with(|boxes| {
-            // Without a driver nobody writes it down: the next one offers the message again, at least once is kept.
+            // Without a reconciler, the result is dropped. The next reconciler submits the notification again.
             if let Some(known) = boxes.get_mut(&outcome.record) {
                 known.outcomes.push(outcome);
                 known.wake.notify_one();
@@ -79,36 +80,36 @@ impl Dispatcher {
         }
     }
 
-    /// Whether every receiver has got, or will never get, all that a record tells.
+    /// Whether every notification of a status was delivered or given up for every receiver.
     #[must_use]
     pub fn is_settled(&self, status: Option<&MaintenanceStatus>, now: Timestamp) -> bool {
         status.is_none_or(|status| self.are_settled(&status.outbox, now))
     }
 
-    /// The same of an outbox.
+    /// Like [`Self::is_settled`], for a list of outbox entries.
     #[must_use]
     pub fn are_settled(&self, outbox: &[OutboxEntry], now: Timestamp) -> bool {
         delivery::is_settled(outbox, &self.receivers, now)
     }
 }
 
-/// The messages of one record, in its driver's hands.
+/// The notifications of one object, owned by its writer.
 pub struct Outbox {
     dispatcher: Arc<Dispatcher>,
     record: String,
-    /// Results that the record does not show yet.
+    /// Results that have not been written to the status yet.
     unwritten: Vec<DeliveryOutcome>,
 }
 
 impl Outbox {
-    /// The box of a record; `wake` is called when something came back.
+    /// Creates the outbox for an object. `wake` is notified when a result arrives.
     #[must_use]
     pub fn new(dispatcher: Arc<Dispatcher>, record: String, wake: Arc<Notify>) -> Self {
         dispatcher.with(|boxes| boxes.insert(record.clone(), Mailbox { outcomes: Vec::new(), wake }));
         Self { dispatcher, record, unwritten: Vec::new() }
     }
 
-    /// Keeps the record while it is in flight, for [`Courier::notify_api_lost`].
+    /// Retains the Maintenance while its run is in progress, for [`Dispatcher::notify_api_lost`].
     pub fn track(&self, record: Option<&Maintenance>) {
         let mut in_flight = self.dispatcher.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(record) = record.filter(|record| record.phase().is_in_flight()) {
@@ -118,7 +119,7 @@ impl Outbox {
         }
     }
 
-    /// Marks in an outbox what came back.
+    /// Applies the delivery results to the outbox entries.
     pub fn mark(&mut self, outbox: &mut [OutboxEntry]) {
         let arrived = self
             .dispatcher
@@ -133,12 +134,12 @@ impl Outbox {
         }
     }
 
-    /// What [`Self::mark`] made was written.
+    /// Confirms that the changes from [`Self::mark`] were written.
     pub fn written(&mut self) {
         self.unwritten.clear();
     }
 
-    /// Offers what is not delivered yet.
+    /// Submits the undelivered notifications.
     pub fn offer(&self, node: &str, outbox: &[OutboxEntry]) {
         mutant!(SendsNothing => return);
         if !outbox.is_empty() {
@@ -146,13 +147,13 @@ impl Outbox {
         }
     }
 
-    /// Nothing is left to tell.
+    /// Whether all notifications are settled and all results are written.
     #[must_use]
     pub fn is_settled(&self, status: Option<&MaintenanceStatus>, now: Timestamp) -> bool {
         self.unwritten.is_empty() && self.dispatcher.is_settled(status, now)
     }
 
-    /// The same of an outbox.
+    /// Like [`Self::is_settled`], for a list of outbox entries.
     #[must_use]
     pub fn are_settled(&self, outbox: &[OutboxEntry], now: Timestamp) -> bool {
         self.unwritten.is_empty() && self.dispatcher.are_settled(outbox, now)

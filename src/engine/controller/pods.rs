@@ -1,7 +1,7 @@
-//! What a watch shows of the pods on a node while it is drained: asked right before each eviction, and what wakes.
+//! Watches the pods on a node during a drain. The watch triggers refreshes and is checked just before each eviction.
 //!
-//! It decides nothing: which pods go is decided on fresh lists. It only keeps an eviction from being sent for a pod that
-//! has changed since, since a stale one takes from a budget before its uid is looked at.
+//! Pods are selected from fresh lists, not from this watch. The check only prevents a stale eviction, which would
+//! consume a disruption budget before the API server compares the UID.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -13,23 +13,23 @@ use super::triggers::RequeueTriggers;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch as watch_changes, watch_with_gaps};
 use crate::runtime::Clock;
 
-/// Pods kept at most. A node has a few hundred at the very most; beyond this they are read one by one.
+/// Maximum number of tracked pods. A node has a few hundred at most. Untracked pods are read individually.
 const MAX_PODS: usize = 2000;
 
-/// What the watch shows of a pod.
+/// The state of a pod according to the watch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum WatchedPodState {
-    /// It is there, alive.
+    /// The pod exists and is not terminating.
     Present,
     /// It is being deleted.
     Terminating,
-    /// It is gone.
+    /// The pod was deleted.
     Gone,
-    /// The watch says nothing: it is not at work, or never showed this uid.
+    /// The watch is not running or has not reported this UID.
     Unknown,
 }
 
-/// The pods of one node, by uid.
+/// The watched pods of one node, by UID.
 #[derive(Clone)]
 pub(super) struct PodWatch {
     watches: Option<Arc<dyn Watches>>,
@@ -39,7 +39,7 @@ pub(super) struct PodWatch {
 }
 
 impl PodWatch {
-    /// Those of this node; nothing is watched before [`Self::want`].
+    /// Creates the watch for a node. It starts only after [`Self::set_enabled`].
     pub(super) fn new(watches: Option<Arc<dyn Watches>>, node: String) -> Self {
         Self { watches, node, enabled: watch::Sender::new(false), states: watch::Sender::default() }
     }
@@ -49,33 +49,33 @@ impl PodWatch {
         &self.node
     }
 
-    /// Begins to watch, or ends it.
+    /// Starts or stops the watch.
     pub(super) fn set_enabled(&self, enabled: bool) {
         self.enabled.send_if_modified(|now| std::mem::replace(now, enabled) != enabled);
     }
 
-    /// What is shown of a pod now.
+    /// Returns the current state of a pod.
     pub(super) fn state_of(&self, uid: &str) -> WatchedPodState {
         self.states.borrow().get(uid).copied().unwrap_or(WatchedPodState::Unknown)
     }
 
-    /// Waits until a pod is shown to be ending or gone.
+    /// Waits until the pod is terminating or deleted.
     pub(super) async fn wait_until_leaving(&self, uid: &str) {
         let leaves = |states: &BTreeMap<String, WatchedPodState>| {
             matches!(states.get(uid), Some(WatchedPodState::Terminating | WatchedPodState::Gone))
         };
         if self.states.subscribe().wait_for(leaves).await.is_err() {
-            // The sender lives in `self`: this cannot come before our own end.
+            // Unreachable in practice, because `self` owns the sender.
             std::future::pending::<()>().await;
         }
     }
 
-    /// Whether the watch shows the pods now.
+    /// Whether the watch currently reports pods.
     pub(super) fn is_watching(&self) -> bool {
         !self.states.borrow().is_empty()
     }
 
-    /// Watches while it is wanted. What it shows is told on: each pod that went, each budget that changed.
+    /// Runs the watches while they are enabled, and forwards pod deletions and budget changes to `triggers`.
     pub(super) async fn run(&self, clock: &Clock, triggers: &RequeueTriggers) -> Infallible {
         let mut enabled = self.enabled.subscribe();
         loop {

@@ -1,4 +1,4 @@
-//! Wishes that stand on nodes: the leader makes a pending record of each annotation `maint.dev/reboot-requested`.
+//! Creates a pending Maintenance for each node with the annotation `maint.dev/reboot-requested`.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -13,13 +13,14 @@ use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Clock;
 
-/// Shortest and longest time between two looks at all nodes, in seconds; between them a second a node, so that a large
-/// cluster is not read all the time for what a person may wait for.
+/// Minimum and maximum poll interval in seconds. Between them, the interval is one second per node, which limits the
+/// load in large clusters.
 const POLL_SECONDS: (usize, usize) = (60, 600);
 
-/// Writes a wish down. It needs no lease: the record's name makes it happen once, and nothing starts by it.
+/// Creates reboot requests. This needs no Lease, because the name prevents duplicates and creating a request starts
+/// nothing.
 pub trait RebootRequests: Send + Sync {
-    /// Creates a pending record. False: one of that name exists.
+    /// Creates a pending Maintenance. Returns `false` if one with that name exists.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -32,7 +33,7 @@ impl RebootRequests for KubeRecords {
     }
 }
 
-/// Looks at the nodes again and again. Ends when dropped.
+/// Polls the nodes for the annotation until it is dropped.
 pub(super) async fn watch_annotations<O: Observe, R: Records + RebootRequests>(
     observe: &O,
     records: &R,
@@ -44,7 +45,7 @@ pub(super) async fn watch_annotations<O: Observe, R: Records + RebootRequests>(
         let nodes = match poll(observe, records, settings, clock, &mut warned).await {
             Ok(nodes) => nodes,
             Err(error) => {
-                tracing::warn!(%error, "did not write an annotated wish down");
+                tracing::warn!(%error, "failed to create a Maintenance for an annotated node");
                 0
             }
         };
@@ -53,7 +54,7 @@ pub(super) async fn watch_annotations<O: Observe, R: Records + RebootRequests>(
     }
 }
 
-/// One look; gives the number of nodes.
+/// Polls once and returns the number of nodes.
 async fn poll<O: Observe, R: Records + RebootRequests>(
     observe: &O,
     records: &R,
@@ -74,13 +75,13 @@ async fn poll<O: Observe, R: Records + RebootRequests>(
             AnnotationRequest::Create(record) => {
                 let (name, node) = (record.metadata.name.clone().unwrap_or_default(), &record.spec.node_name);
                 if records.create_request(&record).await? {
-                    tracing::info!(node, record = name, "Wished, since the node is annotated");
+                    tracing::info!(node, record = name, "reboot requested by node annotation");
                 }
             }
-            // Said once, not at every look.
+            // Warn once, not on every poll.
             AnnotationRequest::NoAction { node, why } => {
                 if warned.get(&node) != Some(&why) {
-                    tracing::warn!(node, why, "nobody can reboot the annotated node");
+                    tracing::warn!(node, why, "no action is available to reboot the annotated node");
                     warned.insert(node, why);
                 }
             }
@@ -98,7 +99,7 @@ mod tests {
 
     use super::*;
 
-    /// A cluster with one node, annotated or not, and what was created in it.
+    /// A fake cluster with one node that may be annotated. It records the created Maintenances.
     #[derive(Default)]
     struct World {
         annotated: Mutex<bool>,
@@ -131,7 +132,7 @@ mod tests {
         }
 
         async fn list(&self, _: bool) -> Result<Vec<Maintenance>, WriteError> {
-            // As a standby that made the record meanwhile would leave it.
+            // Simulate a list that misses a Maintenance which another replica just created.
             Ok(vec![])
         }
     }
@@ -156,7 +157,7 @@ mod tests {
             let mut settings = Settings::default();
             settings.action.pod.enabled = pod;
             let run = async {
-                // Nothing is wished before somebody does.
+                // No request is created before the node is annotated.
                 env.clock.sleep(Duration::from_secs(90)).await;
                 assert_eq!(*world.observed.lock().expect("lock"), 2);
                 *world.annotated.lock().expect("lock") = true;

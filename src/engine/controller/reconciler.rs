@@ -1,4 +1,4 @@
-//! One driver: the loop of one run.
+//! The reconcile loop of one run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,80 +27,81 @@ use crate::leader::LeaseGuard;
 use crate::ports::{Observe, Wanted};
 use crate::runtime::{Clock, Instant};
 
-/// Least time between two writes to a record.
+/// Minimum interval between status writes.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
-/// Least time between two looks for what budgets and pods tell: in a cluster that is rolled out they tell much.
+/// Minimum interval between refreshes triggered by budgets and pods, which change often during a rollout.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
-/// How soon the world is looked at again after a write that failed, and at most after many.
+/// The initial and maximum delay before reconciling again after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
 
-/// What a driver needs of the world.
+/// The interfaces through which a reconciler accesses the cluster.
 pub struct Ports<O, F, R> {
-    /// Facts.
+    /// Reads facts.
     pub observe: O,
-    /// Fenced writes.
+    /// Performs fenced writes.
     pub fenced: F,
-    /// Records.
+    /// Reads Maintenances.
     pub records: R,
 }
 
-/// How a driver ended.
+/// Why a reconciler stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReconcilerEnd {
-    /// The run is over and told.
+    /// The run finished and its notifications are settled.
     Done,
-    /// The record is gone.
+    /// The Maintenance was deleted.
     Gone,
-    /// The run may start under another leader: our own pod is on its node.
+    /// The run needs another leader, because this pod is on its node.
     HandOver,
-    /// The lease is lost: the process must end.
+    /// The Lease was lost, and the process must exit.
     LeaseLost,
-    /// Another leader has written the record with a higher term: ours is over, whatever the lease says.
+    /// A leader with a higher term wrote the Maintenance. This term is over, whatever the Lease says.
     Superseded,
 }
 
-/// The loop of one run.
+/// Reconciles one Maintenance.
 pub struct Reconciler<O, F, R> {
-    /// Name of the record.
+    /// Name of the Maintenance.
     pub name: String,
-    /// The world.
+    /// Access to the cluster.
     pub ports: Arc<Ports<O, F, R>>,
-    /// The lease.
+    /// The Lease guard.
     pub guard: LeaseGuard,
-    /// Time.
+    /// The clock.
     pub clock: Clock,
     /// The settings.
     pub settings: Arc<Settings>,
-    /// Wakes the driver: the record, the node or a person's word changed.
+    /// Notified when the Maintenance, its node or an operator command changes.
     pub wake: Arc<Notify>,
-    /// Held while a pending run asks its gates and starts, so that two never start on the same view.
+    /// Held while a pending run evaluates its gates and starts, so that two runs never start from the same facts.
     pub start_lock: Arc<Mutex<()>>,
-    /// Told when the run is over, which may be long before its messages are delivered: others may wait for that.
+    /// Notified when the run finishes, which may be long before its notifications are delivered. Other runs may wait
+    /// for this.
     pub finished: Arc<Notify>,
-    /// Messages on their way.
+    /// The run's pending notifications.
     pub outbox: Outbox,
-    /// Where our own pod runs, where known.
+    /// Where this pod runs, if known.
     pub placement: Option<LeaderPlacement>,
-    /// Tells and remembers beside the run.
+    /// Records Events and observations.
     pub(super) recorder: Recorder,
-    /// Evictions on their way.
+    /// Pending and in-flight evictions.
     pub(super) evictions: Evictions,
-    /// What a watch shows of the node's pods.
+    /// The watch on the node's pods.
     pub(super) pods: PodWatch,
-    /// What was seen of DNS.
+    /// The watch on the DNS endpoints.
     pub(super) dns: DnsWatch,
-    /// What a drain waits for.
+    /// The requeue triggers of a drain.
     pub(super) triggers: RequeueTriggers,
-    /// The last whole look of a drain whose gates agreed.
+    /// The last full refresh of a drain whose gates passed.
     pub(super) cached: Option<CachedFacts>,
-    /// What a drain waited for at the last step.
+    /// What the drain was waiting for at the last step.
     pub(super) awaits: Option<DrainTriggers>,
     /// The pod that the API server keeps rejecting.
     pub(super) rejection: Option<Rejection>,
 }
 
-/// Waits between tries that failed, longer each time. Without jitter: one driver writes a record, so nobody else comes
-/// at the same time, and a night of one seed stays one night.
+/// Returns the exponential backoff delays. There is no jitter, because each Maintenance has one writer and simulations
+/// must be reproducible.
 fn retries() -> impl Iterator<Item = Duration> {
     ExponentialBuilder::default()
         .with_min_delay(RETRY.0)
@@ -110,9 +111,9 @@ fn retries() -> impl Iterator<Item = Duration> {
         .build()
 }
 
-/// Whether a step changes nothing of a drain but its numbers, and acts by evictions alone. Those need not be written first:
-/// nothing else is ever done before it is written why, and none before it is written how many pods there were, since
-/// whoever takes over could not tell.
+/// Whether a step only evicts pods and updates drain counters, so that it may run before the status is written. Every
+/// other effect waits until its reason is persisted. Evictions also wait for the initial pod count, which a new leader
+/// could not recover.
 fn is_progress_only(record: &Maintenance, step: &Step) -> bool {
     let same = |old: &MaintenanceStatus| {
         (&old.phase, old.term) == (&step.status.phase, step.status.term)
@@ -123,13 +124,13 @@ fn is_progress_only(record: &Maintenance, step: &Step) -> bool {
     step.awaits.is_some() && evicts && !step.hand_over && !step.done && record.status.as_ref().is_some_and(same)
 }
 
-/// Whether a step evicts a pod on what its StatefulSet's status says.
+/// Whether a step evicts a pod based on the status of its StatefulSet.
 fn depends_on_stateful_set(step: &Step) -> bool {
     let of_set = |eviction: &Eviction| matches!(eviction.queue, EvictionQueue::StatefulSet(_));
     step.effects.iter().any(|effect| matches!(effect, Effect::Evict(evictions) if evictions.iter().any(of_set)))
 }
 
-/// What the next turn of the loop does.
+/// What the loop does after a reconcile.
 enum Requeue {
     End(ReconcilerEnd),
     WaitUntil(jiff::Timestamp),
@@ -137,8 +138,8 @@ enum Requeue {
 }
 
 impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
-    /// Runs until the run is over, the record is gone, or the lease is. Evictions are on their way beside the loop; none
-    /// of them outlives it.
+    /// Runs until the run finishes, the Maintenance is deleted or the Lease is lost. Evictions are sent concurrently
+    /// and never outlive the loop.
     pub async fn run(mut self) -> ReconcilerEnd {
         let lost = self.guard.child_token();
         let (ports, guard, clock) = (Arc::clone(&self.ports), self.guard.clone(), self.clock.clone());
@@ -204,7 +205,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 return Requeue::End(ReconcilerEnd::Gone);
             }
             Err(error) => {
-                tracing::warn!(record = self.name, %error, "could not read the record");
+                tracing::warn!(record = self.name, %error, "failed to read the Maintenance");
                 return Requeue::Retry;
             }
         };
@@ -218,12 +219,13 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         mutant!(StartsOnOneView => let exclusive = false);
         let _starting = if exclusive { Some(start.lock().await) } else { None };
         if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&record)) {
-            // Somebody said something since the gates were asked, or they did not agree: what was asked for is not sent.
+            // The Maintenance changed since the gates were evaluated, or they did not pass. Cancel the unsent
+            // evictions.
             self.evictions.submit(&[], self.clock.instant(), &self.clock);
         }
         let step = self.decide(refresh, &record, term).await;
         if step.awaits.is_none() {
-            // The record is written first, and that takes its time.
+            // Cancel them now, because the status write comes first and takes time.
             self.evictions.submit(&[], self.clock.instant(), &self.clock);
         }
         let progress_only = is_progress_only(&record, &step);
@@ -252,20 +254,20 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         Requeue::WaitUntil(step.wake_at)
     }
 
-    /// Whether nobody has said a word in the record since it was read. The last look before the reboot may take long and
-    /// change no status, so that no conflict would tell of a cancel.
+    /// Checks that the resourceVersion is unchanged. The final gate check can be slow and may write no status, so a
+    /// concurrent cancel would not cause a 409.
     async fn is_unchanged(&self, record: &Maintenance) -> bool {
         let read = self.ports.records.get(&self.name).await;
         matches!(read, Ok(Some(now)) if now.metadata.resource_version == record.metadata.resource_version)
     }
 
-    /// Whether a deleted record still has something to tell: its outbox would go with its finalizer.
+    /// Whether a deleted Maintenance has undelivered notifications, which removing the finalizer would lose.
     fn would_lose_notifications(&self, record: &Maintenance) -> bool {
         record.metadata.deletion_timestamp.is_some()
             && !self.outbox.is_settled(record.status.as_ref(), self.clock.now())
     }
 
-    /// When the numbers of a drain are to be written that do not have to be written yet: a second after the last write.
+    /// Returns when to write changed drain counters if the last write was less than a second ago.
     fn deferred_write_time(
         &self,
         record: &Maintenance,
@@ -279,7 +281,8 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         other.then(|| self.clock.now().saturating_add(left).unwrap_or(jiff::Timestamp::MAX))
     }
 
-    /// Does what a step asks for. Evictions are only handed over; every other act waits until none is on its way.
+    /// Applies the effects of a step. Evictions are only submitted. Every other effect waits until no eviction is in
+    /// flight.
     async fn apply_effects(&mut self, record: &Maintenance, step: &Step) -> Option<Requeue> {
         let drains = matches!(record.phase(), Phase::Cordoning | Phase::Draining | Phase::Acting);
         self.pods.set_enabled(drains);
@@ -296,10 +299,10 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         self.triggers.wait_for(step.awaits.as_ref());
         for effect in &step.effects {
             if *effect == Effect::RemoveFinalizer && self.would_lose_notifications(record) {
-                // A delivery wakes it sooner.
+                // A completed delivery wakes the reconciler earlier.
                 return Some(Requeue::Retry);
             }
-            tracing::info!(record = self.name, node = record.spec.node_name, act = effect.as_str(), "Acting");
+            tracing::info!(record = self.name, node = record.spec.node_name, act = effect.as_str(), "applying effect");
             if matches!(effect, Effect::Evict(_)) {
                 continue;
             }
@@ -312,7 +315,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 self.count_rejection(pod, result.as_ref().err());
             }
             if let Err(error) = result {
-                tracing::info!(record = self.name, act = effect.as_str(), category = error.category(), %error, "did not act");
+                tracing::info!(record = self.name, act = effect.as_str(), category = error.category(), %error, "failed to apply effect");
                 return Some(Requeue::Retry);
             }
         }
@@ -328,7 +331,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         });
     }
 
-    /// Decides the next step, on as much of the world as is needed.
+    /// Decides the next step, using a partial refresh where possible.
     async fn decide(&mut self, refresh: Refresh, record: &Maintenance, term: i64) -> Step {
         if refresh == Refresh::Partial
             && let Some(step) = self.decide_from_cache(record, term).await
@@ -345,8 +348,8 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         step
     }
 
-    /// Chooses anew who goes next, shortly after a whole look whose gates agreed. Whatever else would follow is decided on
-    /// a whole look; until then nothing more is sent.
+    /// Selects the next pods from a partial refresh, shortly after a full refresh whose gates passed. If the step would
+    /// do more than that, it cancels the unsent evictions and returns `None` to request a full refresh.
     async fn decide_from_cache(&mut self, record: &Maintenance, term: i64) -> Option<Step> {
         let mut cached = self.cached.take().filter(|cached| cached.is_usable(record, self.clock.instant()))?;
         let wanted = plan::required_drain_facts(record, &cached.awaits);
@@ -398,7 +401,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         }
     }
 
-    /// Writes the status where it changed, at most once a second, and hands new messages to delivery.
+    /// Writes the status if it changed, at most once per second, and submits new notifications.
     async fn write(
         &mut self,
         record: Maintenance,
@@ -421,7 +424,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 *last_write = Some(self.clock.instant());
                 let after = written.phase();
                 if before != after {
-                    tracing::info!(record = self.name, node = record.spec.node_name, %before, %after, why = status.message, "Entering");
+                    tracing::info!(record = self.name, node = record.spec.node_name, %before, %after, why = status.message, "phase changed");
                     if after.is_terminal() {
                         self.finished.notify_one();
                     }
@@ -430,9 +433,9 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 self.offer(&written);
                 Ok(written)
             }
-            // Somebody wrote first: read again and decide anew, never write blindly.
+            // Another client may have written first. Read again and decide again instead of overwriting.
             Err(error) => {
-                tracing::info!(record = self.name, category = error.category(), %error, "did not write the record");
+                tracing::info!(record = self.name, category = error.category(), %error, "failed to write the Maintenance status");
                 Err(Requeue::Retry)
             }
         }

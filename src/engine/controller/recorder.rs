@@ -1,4 +1,4 @@
-//! What a driver leaves beside its run: looks for the leader's memory, Events for people. Neither ever holds it up.
+//! Records a reconciler's side outputs: observations for `maint-state`, and Events. Neither blocks the run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,19 +14,19 @@ use maint_core::state::ObservedState;
 use super::state_writer::PendingState;
 use crate::notify::Events;
 
-/// Where it is left; a handle.
+/// A handle to the destinations of Events and observations.
 #[derive(Debug, Clone)]
 pub struct Sinks {
-    /// Events.
+    /// The Event queue.
     pub events: Events,
-    /// Looks.
+    /// Observations that are waiting to be persisted.
     pub pending_state: Arc<PendingState>,
 }
 
-/// The hands of one driver.
+/// Records the Events and observations of one reconciler.
 pub(super) struct Recorder {
     sinks: Sinks,
-    /// What holds the run up and was told, with its count.
+    /// The count last posted for each Event about a blocking condition, by Event name.
     posted_counts: BTreeMap<String, i64>,
 }
 
@@ -35,13 +35,13 @@ impl Recorder {
         Self { sinks, posted_counts: BTreeMap::new() }
     }
 
-    /// The world was looked at and a step was decided on it.
+    /// Records the facts and findings that a step was based on.
     pub(super) fn record_observation(&self, facts: &Facts, step: &Step, settings: &Settings, now: Timestamp) {
         let evaluation = step.evaluated.as_ref().map(|(moment, findings)| (*moment, findings.as_slice()));
         self.sinks.pending_state.add(ObservedState::of(facts, evaluation, settings, now));
     }
 
-    /// The record says so now, where it said `old` before.
+    /// Posts the Events for a status change from `old` to the status of `record`.
     pub(super) fn record_status(&mut self, old: Option<&MaintenanceStatus>, record: &Maintenance, now: Timestamp) {
         let Some(status) = &record.status else { return };
         for note in events::changes(record, old, status) {

@@ -1,4 +1,4 @@
-//! Reading records: one, or all that still need something done.
+//! Reads Maintenances from the API server.
 
 use std::future::Future;
 
@@ -10,27 +10,27 @@ use crate::execute::{BodyFormat, RECORDS, WriteError, name_in, page_of, send};
 use crate::request::Requests;
 use crate::runtime::Clock;
 
-/// Records kept in a page of a list.
+/// Page size of a list.
 const PAGE: u32 = 200;
-/// Pages read at most: a cluster with more records than this is asked again at the next look.
+/// Maximum number of pages in one list. Further pages are not read.
 const MAX_PAGES: usize = 100;
 
-/// Reads records.
+/// Reads Maintenances.
 pub trait Records: Send + Sync {
-    /// One record, in its most recent state; none if it is gone.
+    /// Returns the latest version of a Maintenance, or `None` if it does not exist.
     ///
     /// # Errors
-    /// If it could not be read: nothing may be assumed.
+    /// If the read failed. The caller must not assume that the Maintenance is gone.
     fn get(&self, name: &str) -> impl Future<Output = Result<Option<Maintenance>, WriteError>> + Send;
 
-    /// All records, or only those that are not over. Records that cannot be understood are named and left out.
+    /// Lists the Maintenances, optionally including finished ones. Malformed ones are logged and skipped.
     ///
     /// # Errors
-    /// If they could not be read.
+    /// If the list failed.
     fn list(&self, include_finished: bool) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send;
 }
 
-/// Reads records through a kube client.
+/// Reads Maintenances through a kube client.
 #[derive(Clone)]
 pub struct KubeRecords {
     client: kube::Client,
@@ -38,21 +38,21 @@ pub struct KubeRecords {
 }
 
 impl KubeRecords {
-    /// A reader.
+    /// Creates a reader.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
     }
 
-    /// The port of requests on the same client.
+    /// Returns a [`Requests`] that uses the same client.
     pub(super) fn requests(&self) -> Requests {
         Requests::new(self.client.clone(), self.clock.clone(), String::new())
     }
 
-    /// All records, or only those that are not over, and why others cannot be understood.
+    /// Lists the Maintenances, optionally including finished ones, with an error message for each malformed one.
     ///
     /// # Errors
-    /// If they could not be read.
+    /// If the list failed.
     pub async fn all(&self, include_finished: bool) -> Result<(Vec<Maintenance>, Vec<String>), WriteError> {
         let selector = if include_finished {
             ""
@@ -97,7 +97,7 @@ impl Records for KubeRecords {
     async fn list(&self, include_finished: bool) -> Result<Vec<Maintenance>, WriteError> {
         let (records, malformed) = self.all(include_finished).await?;
         for why in malformed {
-            tracing::error!(why, "left out a record that cannot be understood");
+            tracing::error!(why, "skipped a malformed Maintenance");
         }
         Ok(records)
     }

@@ -1,4 +1,4 @@
-//! The messages of reports, in the hands of the one task that writes them.
+//! Tracks the notifications of reports for the task that writes those reports.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::outbox::Outbox;
 use super::reporter::ReportContext;
 use crate::execute::WriteError;
 
-/// The outboxes of reports that still have something to tell.
+/// The outboxes of reports with undelivered notifications.
 #[derive(Default)]
 pub(super) struct ReportOutboxes {
     boxes: BTreeMap<String, Outbox>,
@@ -22,17 +22,17 @@ impl ReportOutboxes {
         self.boxes.is_empty()
     }
 
-    /// Waits until a try has ended, and there is something to write down.
+    /// Waits until a delivery attempt has a result to record.
     pub(super) async fn wait_for_result(&self) {
         self.result_ready.notified().await;
     }
 
-    /// Forgets the reports that somebody deleted.
+    /// Drops the outboxes of deleted reports.
     pub(super) fn retain_existing(&mut self, reports: &[MaintenanceReport]) {
         self.boxes.retain(|name, _| reports.iter().any(|report| report.metadata.name.as_ref() == Some(name)));
     }
 
-    /// Offers what is not delivered yet, and writes down what was; `report` is then what the API has.
+    /// Records delivery results and submits the undelivered notifications. Updates `report` to the stored version.
     pub(super) async fn deliver(
         &mut self,
         context: &ReportContext,

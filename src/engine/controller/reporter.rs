@@ -1,4 +1,4 @@
-//! Makes the reports of windows while leading, and has them delivered.
+//! Creates and delivers window reports while this replica is the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,36 +16,36 @@ use crate::execute::{Reports, WriteError};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
-/// How often openings that ended are looked for: nobody waits for a report to the second.
+/// Interval between checks for windows that have ended.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// The same while a message is on its way.
+/// The interval while a notification is pending.
 const DELIVERY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What reports are written and told with.
+/// The dependencies for writing reports and sending their notifications.
 #[derive(Clone)]
 pub struct ReportContext {
     /// Reads and writes reports.
     pub reports: Arc<dyn Reports>,
-    /// The lease.
+    /// The Lease guard.
     pub guard: LeaseGuard,
-    /// Time.
+    /// The clock.
     pub clock: Clock,
-    /// Takes messages out.
+    /// Dispatches notifications.
     pub dispatcher: Arc<Dispatcher>,
 }
 
-/// Makes reports.
+/// Creates window reports.
 pub struct Reporter<O, F, R> {
-    /// The world; records are read.
+    /// Access to the cluster, used to read Maintenances.
     pub ports: Arc<Ports<O, F, R>>,
-    /// Reports and messages.
+    /// Writes reports and sends notifications.
     pub context: ReportContext,
     /// The settings.
     pub settings: Arc<Settings>,
 }
 
 impl<O, F, R: Records> Reporter<O, F, R> {
-    /// Looks again and again; it never ends by itself.
+    /// Polls until it is dropped.
     pub async fn run(self) {
         let mut outboxes = ReportOutboxes::default();
         loop {
@@ -53,7 +53,7 @@ impl<O, F, R: Records> Reporter<O, F, R> {
                 Ok(()) if outboxes.is_empty() => POLL_INTERVAL,
                 Ok(()) => DELIVERY_POLL_INTERVAL,
                 Err(error) => {
-                    tracing::warn!(category = error.category(), %error, "could not make the reports of windows");
+                    tracing::warn!(category = error.category(), %error, "failed to create window reports");
                     POLL_INTERVAL
                 }
             };
@@ -91,7 +91,7 @@ impl<O, F, R: Records> Reporter<O, F, R> {
         Ok(())
     }
 
-    /// Makes one report; what another leader has begun is gone on with.
+    /// Creates one report, or completes one that another leader started.
     async fn create_report(
         &self,
         span: &WindowSpan,
@@ -114,7 +114,7 @@ impl<O, F, R: Records> Reporter<O, F, R> {
             report = window_report_name(span),
             verdict = status.verdict,
             message = status.message,
-            "Reporting"
+            "report created"
         );
         let mut written = self.context.reports.write_status(&self.context.guard, &report, &status).await?;
         outboxes.deliver(&self.context, &mut written).await

@@ -1,7 +1,8 @@
-//! Keeps ConfigMap `maint-state` while this replica leads: what drivers saw, and a look of its own now and then.
+//! Maintains the ConfigMap `maint-state` while this replica is the leader, from the reconcilers' observations and a
+//! periodic refresh.
 //!
-//! It writes its term at once, so that an old leader's write that is still on its way conflicts; after that at most
-//! once a minute, and only what changed. What could not be written is kept and tried with the next turn.
+//! The term is written immediately, so that an in-flight write by the previous leader conflicts. Afterwards, changes
+//! are written at most once per minute. A failed write is retried in the next cycle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,13 +21,13 @@ use crate::leader::LeaseGuard;
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Clock;
 
-/// Least time between two writes.
+/// Minimum interval between writes.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(60);
-/// How often the keeper looks for itself: without wishes nobody else does, and the API servers that were good must be
-/// known when all of them are away.
+/// Interval of the writer's own refresh. It ensures that the known good API servers are recorded even without runs, in
+/// case all of them go down.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Looks that nobody has written down yet.
+/// Observations that have not been persisted yet.
 #[derive(Debug, Default)]
 pub struct PendingState {
     observed: Mutex<ObservedState>,
@@ -38,7 +39,7 @@ impl PendingState {
         apply(&mut self.observed.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds what was seen.
+    /// Merges in new observations.
     pub fn add(&self, observed: ObservedState) {
         if !observed.is_empty() {
             self.with(|known| known.merge(observed));
@@ -50,7 +51,7 @@ impl PendingState {
         self.with(std::mem::take)
     }
 
-    /// Puts back what could not be written; what came meanwhile is newer.
+    /// Restores observations after a failed write. Those added in the meantime take precedence.
     fn restore(&self, mut observed: ObservedState) {
         self.with(|known| {
             observed.merge(std::mem::take(known));
@@ -65,7 +66,7 @@ impl PendingState {
     }
 }
 
-/// What the ConfigMap holds.
+/// The content of the ConfigMap.
 #[derive(Debug, Clone, Default)]
 struct StoredState {
     resource_version: Option<String>,
@@ -73,21 +74,21 @@ struct StoredState {
     data: BTreeMap<String, String>,
 }
 
-/// Keeps the ConfigMap.
+/// Writes the ConfigMap `maint-state`.
 pub struct StateWriter<O, F, R> {
-    /// The world.
+    /// Access to the cluster.
     pub ports: Arc<Ports<O, F, R>>,
-    /// Time.
+    /// The clock.
     pub clock: Clock,
-    /// The lease.
+    /// The Lease guard.
     pub guard: LeaseGuard,
     /// The settings.
     pub settings: Arc<Settings>,
-    /// What drivers leave.
+    /// The pending observations and the Event queue.
     pub sinks: Sinks,
 }
 
-/// Whether the keeper goes on.
+/// Whether the writer continues.
 #[derive(PartialEq, Eq)]
 enum Flow {
     Continue,
@@ -115,7 +116,7 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
                 biased;
                 () = self.clock.sleep_until(next_refresh) => {
                     next_refresh = self.clock.instant() + REFRESH_INTERVAL;
-                    // What a person did to the ConfigMap meanwhile is seen, too.
+                    // Drop the cache, so that manual edits to the ConfigMap are noticed.
                     cached = None;
                     self.refresh().await;
                 }
@@ -124,7 +125,7 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
         }
     }
 
-    /// Reads what is remembered without any run: which API servers are good.
+    /// Observes the API servers independently of any run.
     async fn refresh(&self) {
         let sources = BTreeSet::from([SourceId::Nodes, SourceId::EndpointSlices, SourceId::ApiServers]);
         let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: false }).await;
@@ -163,10 +164,10 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
         let write = StateWrite { resource_version: known.resource_version, data: decision.data };
         match self.ports.fenced.write_state(&self.guard, &write).await {
             Ok(()) => *cached = Some(data),
-            // Somebody wrote first, or nothing is known of it: read again, decide anew.
+            // The write conflicted or its result is unknown. Read again and decide again.
             Err(error) => {
                 if !matches!(error, WriteError::Conflict(_)) {
-                    tracing::warn!(category = error.category(), %error, "did not write {}", names::STATE_CONFIG_MAP);
+                    tracing::warn!(category = error.category(), %error, "failed to write {}", names::STATE_CONFIG_MAP);
                 }
                 *cached = None;
                 self.sinks.pending_state.restore(observed);
@@ -185,14 +186,14 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
         self.sinks.events.offer(note);
     }
 
-    /// The ConfigMap as it is; none where that could not be read.
+    /// Reads the ConfigMap. Returns `None` on failure.
     async fn read(&self) -> Option<StoredState> {
         let wanted = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
         let facts: Facts = self.ports.observe.observe(&wanted).await;
         let maps = match facts.config_maps {
             Observation::Known { value, .. } => value,
             other => {
-                tracing::warn!(?other, "could not read {}", names::STATE_CONFIG_MAP);
+                tracing::warn!(?other, "failed to read {}", names::STATE_CONFIG_MAP);
                 return None;
             }
         };
@@ -204,7 +205,7 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
                     return Some(StoredState { resource_version, uid: metadata.uid, data });
                 }
                 Item::Malformed(malformed) if malformed.object == own => {
-                    tracing::warn!(%malformed, "could not understand {}", names::STATE_CONFIG_MAP);
+                    tracing::warn!(%malformed, "failed to parse {}", names::STATE_CONFIG_MAP);
                     return None;
                 }
                 _ => {}

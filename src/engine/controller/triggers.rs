@@ -1,8 +1,7 @@
-//! When another look at a drain is worth its requests.
+//! Decides when an event justifies refreshing a drain.
 //!
-//! The last step says what the drain waits for ([`Awaits`]); watches and answers say what happened. They decide
-//! nothing: whatever they say, pods and budgets are read anew before anything is chosen. What they miss costs time
-//! until the next look, never a wrong decision.
+//! The last step states what the drain waits for ([`Awaits`]), and watches and eviction responses report what happened.
+//! Pods and budgets are always read again before a decision, so a missed event only causes a delay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,19 +12,19 @@ use tokio::sync::Notify;
 
 use super::watch::WatchEvent;
 
-/// Pods and budgets that are kept at most of those that changed during one turn; beyond this all of them did.
+/// Maximum number of changed pods, and of changed budgets, tracked during one reconcile.
 const MAX_TRACKED_CHANGES: usize = 2000;
 
-/// How much of the world is looked at.
+/// How much of the cluster state to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Refresh {
-    /// All that the step may ask.
+    /// Everything that the step may need.
     Full,
-    /// What decides who goes next, where the rest was seen a few seconds ago.
+    /// Only what is needed to select the next pods. The rest comes from the cache.
     Partial,
 }
 
-/// What a drain waits for, and what came of it; a handle.
+/// A handle that matches events against what a drain waits for.
 #[derive(Clone, Default)]
 pub(super) struct RequeueTriggers(Arc<Shared>);
 
@@ -38,12 +37,12 @@ struct Shared {
 #[derive(Default)]
 struct State {
     awaits: Option<DrainTriggers>,
-    /// Only a whole look is worth it.
+    /// Whether the next refresh must be a full one.
     needs_full_refresh: bool,
-    /// Pods that went, and budgets that opened, since the present turn began.
+    /// The pods that were deleted and the budgets that opened since the current reconcile started.
     gone: BTreeSet<String>,
     opened: BTreeSet<String>,
-    /// What is known of the spec of each budget.
+    /// The last known generation and deletion state of each budget.
     budgets: BTreeMap<String, (i64, bool)>,
 }
 
@@ -56,18 +55,19 @@ impl RequeueTriggers {
         self.0.triggered.notify_one();
     }
 
-    /// A turn begins: what happened until now is in what it reads.
+    /// Marks the start of a reconcile. Earlier events are discarded, because its reads include them.
     pub(super) fn start_reconcile(&self) {
         let mut state = self.lock();
         state.needs_full_refresh = false;
         state.gone.clear();
         state.opened.clear();
         drop(state);
-        // The permit of a nudge is taken.
+        // Consume a pending notification.
         let _pending = self.0.triggered.notified().now_or_never();
     }
 
-    /// A turn ends: what is waited for from now on. What happened since it began may not be in what it read.
+    /// Sets what to wait for at the end of a reconcile. Events since its start are replayed, because its reads may have
+    /// missed them.
     pub(super) fn wait_for(&self, awaits: Option<&DrainTriggers>) {
         let (gone, opened) = {
             let mut state = self.lock();
@@ -82,13 +82,13 @@ impl RequeueTriggers {
         }
     }
 
-    /// Waits for something that is worth a look.
+    /// Waits for a trigger and returns the kind of refresh that it needs.
     pub(super) async fn triggered(&self) -> Refresh {
         self.0.triggered.notified().await;
         if self.lock().needs_full_refresh { Refresh::Full } else { Refresh::Partial }
     }
 
-    /// A pod of the node is gone.
+    /// Handles the deletion of a pod on the node.
     pub(super) fn on_pod_deleted(&self, uid: &str) {
         let mut locked = self.lock();
         let state = &mut *locked;
@@ -109,13 +109,13 @@ impl RequeueTriggers {
         }
     }
 
-    /// A budget changed.
+    /// Handles a change to a budget.
     pub(super) fn on_budget_changed(&self, changed: &WatchEvent) {
         let WatchEvent { name, gone, revision, allows, .. } = changed;
         let mut state = self.lock();
         let known = if *gone { state.budgets.remove(name) } else { state.budgets.insert(name.clone(), *revision) };
         let spec_changed = known.is_some_and(|known| known != *revision);
-        // What was spent, or cannot be spent yet, lets nobody go.
+        // A budget that is exhausted or not ready allows no eviction.
         if !(*gone || *allows || spec_changed) {
             return;
         }
@@ -127,7 +127,8 @@ impl RequeueTriggers {
         }
     }
 
-    /// The API answered to an eviction, or it was not sent; `idle`: no other is on its way or will be sent.
+    /// Handles the response to an eviction, or `None` if it was not sent. `idle` means that no other eviction is
+    /// pending or in flight.
     pub(super) fn on_response(&self, uid: &str, answer: Option<&EvictionResponse>, idle: bool) {
         match answer {
             Some(EvictionResponse::Accepted) => {}
@@ -139,7 +140,7 @@ impl RequeueTriggers {
         }
     }
 
-    /// The watch on the node's pods ended: who went meanwhile is not told.
+    /// Handles the end of the pod watch, after which deletions may be missed.
     pub(super) fn on_watch_ended(&self) {
         if self.lock().awaits.is_some() {
             self.trigger();
@@ -158,7 +159,7 @@ mod tests {
     use super::super::watch::NodeState;
     use super::*;
 
-    /// A change of a budget: whether it is gone, its generation, whether it allows a disruption.
+    /// Builds a watch event for a budget.
     fn budget(name: &str, gone: bool, generation: i64, allows: bool) -> WatchEvent {
         let (name, uid) = (name.to_owned(), String::new());
         WatchEvent {
@@ -193,8 +194,8 @@ mod tests {
         let rows: [(&str, &DrainTriggers, &[(&str, Option<Refresh>)]); 4] = [
             ("all", &all, &[("a", None), ("b", Some(Refresh::Full))]),
             ("a wave", &wave, &[("c", None), ("a", None), ("b", again)]),
-            ("one that was not to go", &wave, &[("x", again), ("a", None)]),
-            ("told twice", &all, &[("a", None), ("a", again)]),
+            ("an unexpected pod", &wave, &[("x", again), ("a", None)]),
+            ("reported twice", &all, &[("a", None), ("a", again)]),
         ];
         for (row, awaits, went) in rows {
             let triggers = RequeueTriggers::default();
@@ -229,7 +230,7 @@ mod tests {
         }
     }
 
-    /// What happens while a turn reads may come too late for its lists, and too early for what it waits for.
+    /// An event during a reconcile may be too late for its reads and too early for `wait_for`.
     #[test]
     fn replays_events_during_a_reconcile_but_not_earlier_ones() {
         let awaits = DrainTriggers {
@@ -269,8 +270,8 @@ mod tests {
             EvictionResponse::RefusedByBudget { budget: None, message: "no".to_owned(), retry_after_seconds: None };
         let rows = [
             ("accepted", &DrainTriggers::default(), Some(EvictionResponse::Accepted), true, false),
-            ("accepted, and more are to be asked", &more, Some(EvictionResponse::Accepted), true, true),
-            ("accepted, and others are on their way", &more, Some(EvictionResponse::Accepted), false, false),
+            ("accepted, and more pods remain", &more, Some(EvictionResponse::Accepted), true, true),
+            ("accepted, and others are in flight", &more, Some(EvictionResponse::Accepted), false, false),
             ("refused", &DrainTriggers::default(), Some(refused), false, true),
             ("not sent", &DrainTriggers::default(), None, false, true),
         ];

@@ -1,4 +1,4 @@
-//! A watch that only wakes: no cache hangs on it, so a missed event costs a look, never a wrong decision.
+//! Watches that trigger reconciles. They feed no cache, so a missed event causes a delay but never a wrong decision.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -24,52 +24,52 @@ const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
 /// Path of all PodDisruptionBudgets.
 const BUDGETS: &str = "/apis/policy/v1/poddisruptionbudgets";
 
-/// The server ends the watch after this long; then it begins anew, which also finds dead connections.
+/// The server ends a watch after this time. Restarting it also detects dead connections.
 const SERVER_LIMIT: Duration = Duration::from_secs(40);
-/// Silence after which the connection counts as dead.
+/// A connection that is silent for this long is considered dead.
 pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(45);
-/// Wait before a watch that failed begins anew.
+/// Delay before restarting a failed watch.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
-/// A line longer than this is dropped: an event's name stands near its beginning anyway.
+/// Maximum length of an event line in bytes. A longer line ends the watch with an error.
 const LINE_LIMIT: usize = 8 * 1024 * 1024;
 
-/// What a wake-up is told of an object that changed.
+/// The relevant fields of an object in a watch event.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WatchEvent {
     /// `namespace/name`, or the name alone.
     pub name: String,
-    /// Its uid; "" where it has none.
+    /// The UID; empty if the object has none.
     pub uid: String,
-    /// Whether it is gone, or is no longer among what is watched.
+    /// Whether the object was deleted or no longer matches the watch.
     pub gone: bool,
-    /// What somebody else than the writer of its status can have changed: the generation (spec), and whether it is
-    /// being deleted.
+    /// The generation, and whether the object is being deleted. Status writes change neither.
     pub revision: (i64, bool),
-    /// A budget that allows a disruption now (`status.disruptionsAllowed`).
+    /// Whether the object is a budget that currently allows a disruption (`status.disruptionsAllowed`).
     pub allows: bool,
-    /// Its annotations, but for what kubectl keeps there of whole objects.
+    /// The annotations, except kubectl's copies of entire objects.
     pub annotations: BTreeMap<String, String>,
-    /// Of a Node: what a run waits for. Of anything else: nothing that says something.
+    /// For a Node, the fields that a run waits for. Meaningless for other kinds.
     pub node: NodeState,
-    /// An EndpointSlice as a whole; none for anything else.
+    /// The complete EndpointSlice; `None` for other kinds.
     pub slice: Option<Box<Item<EndpointSlice>>>,
 }
 
-/// What of a Node is worth a look at once. The rest, such as taints and when it was last heard, is seen at the next look.
+/// The Node fields whose change triggers an immediate refresh. Others, such as taints and heartbeats, wait for the next
+/// refresh.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeState {
     /// `spec.unschedulable`
     pub unschedulable: bool,
-    /// The status of condition Ready; "" where it has none.
+    /// The status of the Ready condition; empty if it is missing.
     pub ready: String,
     /// `status.nodeInfo.bootID`
     pub boot_id: String,
 }
 
-/// What is watched.
+/// The objects to watch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WatchTarget {
-    /// All records.
+    /// All Maintenances.
     Records,
     /// The EndpointSlice in which API servers list themselves.
     ApiServers,
@@ -79,22 +79,22 @@ pub enum WatchTarget {
     PodsOn(String),
     /// All PodDisruptionBudgets.
     Budgets,
-    /// All DaemonSets, kured's among them.
+    /// All DaemonSets, including kured's.
     DaemonSets,
     /// The EndpointSlices of this namespace.
     SlicesIn(String),
 }
 
-/// What changed, one by one: first what is there, then each change. It ends when the server ends it.
+/// A stream of the existing objects, followed by each change. It ends when the server closes the watch.
 pub type WatchEvents = Pin<Box<dyn Stream<Item = Result<WatchEvent, String>> + Send>>;
 
-/// Opens watches. Nothing is opened anew by itself.
+/// Opens watches. It does not restart them.
 pub trait Watches: Send + Sync {
-    /// Opens one, which the server ends after `limit`. The error is for people.
+    /// Opens a watch that the server ends after `limit`. The error is a message for logs.
     fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>>;
 }
 
-/// Watches for ever and calls `changed` for each object that changed. Ends when dropped.
+/// Calls `changed` for each event and restarts the watch as needed. Runs until it is dropped.
 pub(super) async fn watch(
     watches: &dyn Watches,
     clock: &Clock,
@@ -109,7 +109,7 @@ pub(super) async fn watch(
     watch_with_gaps(watches, clock, watched, event).await;
 }
 
-/// The same; `event` gets none where the watch ended: what changes until it begins anew is not told.
+/// Like [`watch`], but also passes `None` whenever the watch ends. Changes are missed until it restarts.
 pub(super) async fn watch_with_gaps(
     watches: &dyn Watches,
     clock: &Clock,
@@ -121,9 +121,9 @@ pub(super) async fn watch_with_gaps(
         let ended = watch_once(watches, clock, watched, &mut |change| event(Some(change))).await;
         event(None);
         if let Err(why) = &ended {
-            tracing::debug!(?watched, why, "the watch begins anew");
+            tracing::debug!(?watched, why, "restarting the watch");
         }
-        // A server that ends each watch at once must not be asked for the next one at once.
+        // Avoid a busy loop if the server ends every watch immediately.
         if ended.is_err() || clock.instant().duration_since(started) < RESTART_DELAY {
             clock.sleep(RESTART_DELAY).await;
         }
@@ -176,7 +176,7 @@ impl Watches for KubeWatches {
             let request = http::Request::get(uri).body(Body::empty()).map_err(|error| error.to_string())?;
             let response = client.send(request).await.map_err(|error| error.to_string())?;
             if !response.status().is_success() {
-                return Err(format!("answer {}", response.status()));
+                return Err(format!("HTTP {}", response.status()));
             }
             let lines = Lines { body: response.into_body(), read: Vec::new() };
             let changes: WatchEvents = Box::pin(stream::try_unfold(lines, Lines::next));
@@ -188,12 +188,12 @@ impl Watches for KubeWatches {
 /// The lines of a watch's body.
 struct Lines {
     body: Body,
-    /// What was read and not told yet.
+    /// Bytes that were read but not parsed yet.
     read: Vec<u8>,
 }
 
 impl Lines {
-    /// The next change, and what follows it; none at the end.
+    /// Returns the next event and the remaining stream, or `None` at the end.
     async fn next(mut self) -> Result<Option<(WatchEvent, Self)>, String> {
         loop {
             while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
@@ -203,7 +203,7 @@ impl Lines {
                 }
             }
             if self.read.len() > LINE_LIMIT {
-                return Err("a line of the watch is too long".to_owned());
+                return Err("a watch event is too large".to_owned());
             }
             match self.body.frame().await {
                 None => return Ok(None),
@@ -216,7 +216,7 @@ impl Lines {
     }
 }
 
-/// What a line tells; none for one that names no object, such as an error.
+/// Parses an event line. Returns `None` if it names no object, as in an error event.
 fn parse_event(line: &[u8]) -> Option<WatchEvent> {
     let event: Value = serde_json::from_slice(line).ok()?;
     let gone = event.get("type").and_then(Value::as_str) == Some("DELETED");
@@ -224,7 +224,7 @@ fn parse_event(line: &[u8]) -> Option<WatchEvent> {
 }
 
 impl WatchEvent {
-    /// Of an object; none if it has no name.
+    /// Builds the event for an object. Returns `None` if the object has no name.
     #[must_use]
     pub fn of(object: &Value, gone: bool) -> Option<Self> {
         let metadata = object.get("metadata")?;
@@ -266,7 +266,7 @@ impl NodeState {
 mod tests {
     use super::*;
 
-    /// A server that ends each watch as soon as it has begun.
+    /// A server that ends every watch immediately.
     struct Ends(std::sync::atomic::AtomicU32);
 
     impl Watches for Ends {
@@ -284,7 +284,7 @@ mod tests {
         let watching = watch_with_gaps(&server, &clock, &WatchTarget::Budgets, |_| gaps += 1);
         assert!(clock.timeout(minute, watching).await.is_err(), "it never ends");
         let opened = server.0.into_inner();
-        assert!((12..=13).contains(&opened) && (12..=13).contains(&gaps), "{opened} watches, {gaps} times blind");
+        assert!((12..=13).contains(&opened) && (12..=13).contains(&gaps), "{opened} watches, {gaps} gaps");
     }
 
     #[test]
@@ -293,7 +293,7 @@ mod tests {
             "status": {"nodeInfo": {"bootID": "b"}, "conditions": [{"type": "Ready", "status": "True"}]}});
         let rows = [
             (
-                "when it was last heard",
+                "a heartbeat",
                 "/status/conditions/0",
                 serde_json::json!({"type": "Ready", "status": "True", "lastHeartbeatTime": "x"}),
                 false,

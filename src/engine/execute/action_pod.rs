@@ -1,12 +1,12 @@
-//! The short-lived privileged pod that makes a node go down.
+//! The short-lived privileged pod that runs the action, such as a reboot, on a node.
 
 use k8s_openapi::api::core::v1::{Pod, PodSpec, SecurityContext};
 use maint_core::config::PodAction;
 
 use super::pod;
 
-/// Compares the boot ID first: a pod that starts again after the reboot, or on a node that was rebooted meanwhile,
-/// does nothing. What follows is run in the host's namespaces.
+/// Runs the command in the host's namespaces. It checks the boot ID first, so that the pod does nothing if the node has
+/// already rebooted.
 const SCRIPT: &str = r#"now="$(cat /proc/sys/kernel/random/boot_id)"
 if [ "$now" != "$EXPECTED_BOOT_ID" ]; then
   echo "boot $now is not $EXPECTED_BOOT_ID: nothing to do"
@@ -14,10 +14,10 @@ if [ "$now" != "$EXPECTED_BOOT_ID" ]; then
 fi
 exec nsenter --target 1 --mount --uts --ipc --net --pid -- "$@""#;
 
-/// Seconds after which the kubelet ends the pod if the command hangs.
+/// Seconds after which the kubelet terminates the pod if the command hangs.
 const DEADLINE_SECONDS: i64 = 300;
 
-/// The pod. It is bound to the node by name: the node is cordoned, the scheduler would not place it.
+/// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn manifest(action: &PodAction, name: &str, node: &str, boot_id: &str) -> Pod {
     let mut command = vec!["/bin/sh", "-c", SCRIPT, "maint"];
     command.extend(action.command.iter().map(String::as_str));

@@ -1,4 +1,4 @@
-//! One request and its answer, within a limit; and the port that carries it.
+//! Sends single API requests with a timeout, and defines the [`Calls`] trait for them.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use serde_json::Value;
 use super::WriteError;
 use crate::runtime::Clock;
 
-/// How long a write may take. A guard must be valid for longer than this before it is sent.
+/// Timeout of a write. The Lease guard must be valid for longer than this when the write is sent.
 pub const WRITE_LIMIT: Duration = Duration::from_secs(8);
-/// Answers larger than this are not read: records are limited to 64 KiB, nodes to a few times that.
+/// Maximum response size. A Maintenance is limited to 64 KiB, and a Node is a few times that.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
 /// A restarted API server rejects the first reads of a custom resource while it fills its cache.
 const READ_RETRIES: usize = 3;
@@ -22,7 +22,7 @@ const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The media type of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BodyFormat {
-    /// A whole object.
+    /// A complete object.
     Json,
     /// A merge patch (RFC 7386).
     Merge,
@@ -31,7 +31,7 @@ pub enum BodyFormat {
 }
 
 impl BodyFormat {
-    /// As `Content-Type` names it.
+    /// Returns the value of `Content-Type`.
     #[must_use]
     pub const fn media_type(self) -> &'static str {
         match self {
@@ -42,16 +42,16 @@ impl BodyFormat {
     }
 }
 
-/// An answer as it came.
+/// An uninterpreted API response.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reply {
-    /// HTTP code.
+    /// The HTTP status code.
     pub code: u16,
-    /// `Retry-After` in seconds; a date there is none.
+    /// `Retry-After` in seconds; `None` if it is missing or a date.
     pub retry_after_seconds: Option<i64>,
     /// The body, if it is JSON.
     pub document: Option<Arc<Value>>,
-    /// The body's first 200 characters, if it is no JSON: an API server that sheds load answers in plain text.
+    /// The first 200 characters of a body that is not a Status. A throttling API server responds in plain text.
     pub text: String,
 }
 
@@ -61,27 +61,27 @@ impl Reply {
         message.is_some_and(|message| message.contains("storage is (re)initializing"))
     }
 
-    /// The document of a 2xx answer.
+    /// Returns the document of a 2xx response.
     ///
     /// # Errors
-    /// Of any other answer; see [`WriteError::of_answer`].
+    /// For any other response. See [`WriteError::from_response`].
     pub fn into_document(self) -> Result<Arc<Value>, WriteError> {
         let code = self.code;
         if (200..300).contains(&code) {
-            return self.document.ok_or_else(|| WriteError::Server(format!("{code} without JSON")));
+            return self.document.ok_or_else(|| WriteError::Server(format!("HTTP {code} without a JSON body")));
         }
         let message = self.document.as_deref().and_then(message_of);
         Err(WriteError::from_response(code, message.unwrap_or(self.text)))
     }
 }
 
-/// One request to the API and its answer, both documents: what fenced writes and requests of people rest on. A kube
-/// client carries them as text; a world in memory takes them as they are.
+/// Exchanges JSON documents with the API server. Fenced writes and user requests are built on it. A kube client
+/// serializes the documents, and an in-memory fake uses them directly.
 pub trait Calls: Send + Sync {
-    /// Sends a request and waits for its answer, whatever it says, at most so long. No write is retried.
+    /// Sends a request and waits up to `limit` for a response with any status. Writes are never retried.
     ///
     /// # Errors
-    /// Without an answer: [`WriteError::TimedOut`], [`WriteError::Transport`].
+    /// [`WriteError::TimedOut`] or [`WriteError::Transport`] if there is no response.
     fn exchange(
         &self,
         method: http::Method,
@@ -91,10 +91,10 @@ pub trait Calls: Send + Sync {
         limit: Duration,
     ) -> impl Future<Output = Result<Reply, WriteError>> + Send;
 
-    /// Sends a write and waits for its answer, at most [`WRITE_LIMIT`].
+    /// Sends a write and waits up to [`WRITE_LIMIT`] for the response.
     ///
     /// # Errors
-    /// Whatever is not a 2xx answer with a document; see [`WriteError::of_answer`].
+    /// Unless the response is a 2xx with a document. See [`WriteError::from_response`].
     fn call(
         &self,
         method: http::Method,
@@ -105,10 +105,10 @@ pub trait Calls: Send + Sync {
         async move { self.exchange(method, path, form, Some(body), WRITE_LIMIT).await?.into_document() }
     }
 
-    /// Reads one object, or one page of a list, in the same way.
+    /// Reads one object or one page of a list.
     ///
     /// # Errors
-    /// The same; without an answer nothing can have happened, see [`WriteError::of_read`].
+    /// As for [`Self::call`], converted by [`WriteError::for_read`].
     fn read(&self, path: &str) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
         async move {
             let read = self.exchange(http::Method::GET, path, BodyFormat::Json, None, WRITE_LIMIT).await;
@@ -117,7 +117,7 @@ pub trait Calls: Send + Sync {
     }
 }
 
-/// [`Calls`] through a kube client, which must not retry by itself.
+/// Implements [`Calls`] with a kube client, which must have retries disabled.
 #[derive(Clone)]
 pub struct KubeCalls {
     client: kube::Client,
@@ -125,7 +125,7 @@ pub struct KubeCalls {
 }
 
 impl KubeCalls {
-    /// Calls through this client.
+    /// Wraps a client.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
@@ -145,10 +145,10 @@ impl Calls for KubeCalls {
     }
 }
 
-/// Sends a request and reads its answer, at most [`WRITE_LIMIT`].
+/// Sends a request and waits up to [`WRITE_LIMIT`] for the response.
 ///
 /// # Errors
-/// Whatever is not a 2xx answer with JSON.
+/// Unless the response is a 2xx with JSON.
 pub async fn send(
     client: &kube::Client,
     clock: &Clock,
@@ -214,26 +214,26 @@ async fn exchange_once(
     Ok(Reply { code, retry_after_seconds, document: document.map(Arc::new), text })
 }
 
-/// The items of a page of a list, and the token of the next page; empty where this one is the last.
+/// Returns the items of a list page and the continue token, which is empty on the last page.
 ///
 /// # Errors
-/// If it is no list of this kind: an answer without items is not one of no items.
+/// If the page is not a list of this kind. A missing `items` field is an error, not an empty list.
 pub(crate) fn page_of<'p>(page: &'p Value, kind: &str) -> Result<(&'p [Value], &'p str), WriteError> {
-    let found = page.get("kind").and_then(Value::as_str).unwrap_or("something without a kind");
+    let found = page.get("kind").and_then(Value::as_str).unwrap_or("no kind");
     if found != kind {
-        return Err(WriteError::Server(format!("200, but {found} instead of a {kind}")));
+        return Err(WriteError::Server(format!("invalid response: expected {kind}, found {found}")));
     }
     let items = page.get("items").and_then(Value::as_array);
-    let items = items.ok_or_else(|| WriteError::Server(format!("200, but a {kind} without items")))?;
+    let items = items.ok_or_else(|| WriteError::Server(format!("invalid response: {kind} has no items")))?;
     Ok((items, page.pointer("/metadata/continue").and_then(Value::as_str).unwrap_or_default()))
 }
 
-/// The name of an item that may be anything.
+/// Returns the name of an item that may be malformed.
 pub(crate) fn name_in(item: &Value) -> &str {
     item.pointer("/metadata/name").and_then(Value::as_str).unwrap_or("without a name")
 }
 
-/// What a Status says. Which budget refuses an eviction stands in its causes only.
+/// Returns the message of a Status. It appends the causes that name the budget which refused an eviction.
 #[must_use]
 pub fn message_of(status: &Value) -> Option<String> {
     let message = status.get("message").and_then(Value::as_str)?;
@@ -278,10 +278,10 @@ mod tests {
         let rows = [
             ("empty", json!({"kind": "AList", "metadata": {}, "items": []}), Ok((0, ""))),
             ("a page", json!({"kind": "AList", "metadata": {"continue": "t"}, "items": [1]}), Ok((1, "t"))),
-            ("null", Value::Null, Err("200, but something without a kind instead of a AList")),
-            ("another", json!({"kind": "BList", "items": []}), Err("200, but BList instead of a AList")),
-            ("no items", json!({"kind": "AList"}), Err("200, but a AList without items")),
-            ("odd items", json!({"kind": "AList", "items": {}}), Err("200, but a AList without items")),
+            ("null", Value::Null, Err("invalid response: expected AList, found no kind")),
+            ("another", json!({"kind": "BList", "items": []}), Err("invalid response: expected AList, found BList")),
+            ("no items", json!({"kind": "AList"}), Err("invalid response: AList has no items")),
+            ("odd items", json!({"kind": "AList", "items": {}}), Err("invalid response: AList has no items")),
         ];
         for (row, page, expected) in rows {
             let found = page_of(&page, "AList").map(|(items, next)| (items.len(), next.to_owned()));

@@ -1,4 +1,4 @@
-//! The canary's pod: without privilege, token or volume. Its result is its termination message.
+//! The canary pod. It has no privileges, token or volumes, and reports its result in its termination message.
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, PodSpec, SeccompProfile};
 use kube::Resource as _;
@@ -8,17 +8,17 @@ use maint_core::config::Canary;
 
 use super::pod;
 
-/// The kubelet ends the pod so many seconds after the run gave it up, which by then has noted why it was stuck.
+/// Seconds between the run's timeout and the pod's deadline. The run uses this time to record why the pod was stuck.
 const SPARE_SECONDS: i64 = 60;
 /// The user of maint's image.
 const USER: i64 = 65532;
 const RESULT_FILE: &str = "/dev/termination-log";
 
-/// The pod. It is bound to the node by name: the node is cordoned, the scheduler would not place it.
+/// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn manifest(canary: &Canary, record: &Maintenance, name: &str, node: &str, mark: &str) -> Pod {
     let mut metadata = pod::metadata(names::CANARY, name, ("app.kubernetes.io/name", names::CANARY));
     metadata.annotations = Some(pod::map(&[(names::ANNOTATION_CANARY, mark)]));
-    // So that it goes with a record whose finalizer somebody took off.
+    // The pod is garbage collected even if a user removes the finalizer of the Maintenance.
     metadata.owner_references = Some(Vec::from_iter(record.owner_ref(&())));
     let (queries, max_lost) = (canary.queries.to_string(), canary.max_lost.to_string());
     let args = [
@@ -39,7 +39,7 @@ pub(super) fn manifest(canary: &Canary, record: &Maintenance, name: &str, node: 
         args: Some(pod::strings(&args)),
         termination_message_path: Some(RESULT_FILE.into()),
         security_context: Some(pod::restricted()),
-        // It asks for nothing, or the kubelet of a full node would refuse it.
+        // Request no resources, so that the kubelet of a full node still admits the pod.
         resources: Some(pod::resources("0", "0", Some("128Mi"))),
         ..Container::default()
     };

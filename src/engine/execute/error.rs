@@ -1,48 +1,48 @@
-//! Why a write did not happen, or may not have.
+//! Errors of API writes.
 
 use std::time::Duration;
 
-/// Why a write did not happen, or may not have. Nothing here is retried by itself: the driver looks at the world
-/// again and decides anew.
+/// Why a write failed or has an unknown result. Writes are not retried directly. The reconciler reads the cluster again
+/// and decides again.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
-    /// We no longer lead, or not for long enough: nothing was sent.
-    #[error("not leading: {0}")]
+    /// This replica is not the leader, or its Lease expires too soon. Nothing was sent.
+    #[error("not the leader: {0}")]
     NotLeading(String),
-    /// 409: somebody wrote first.
-    #[error("somebody else wrote first: {0}")]
+    /// 409: another client wrote first.
+    #[error("conflict with another write: {0}")]
     Conflict(String),
-    /// 404: it is gone.
-    #[error("it is gone: {0}")]
+    /// 404: the object does not exist.
+    #[error("not found: {0}")]
     NotFound(String),
-    /// 429 by a budget, 500 by two budgets, a webhook that denies: not now.
+    /// Temporarily refused: 429 by a budget, 500 by overlapping budgets, or a denial by a webhook.
     #[error("refused: {0}")]
     Refused(String),
     /// 401 or 403.
-    #[error("not allowed: {0}")]
+    #[error("forbidden: {0}")]
     Forbidden(String),
-    /// 400, 415, 422: a mistake of ours.
-    #[error("the API server does not accept it: {0}")]
+    /// 400, 415 or 422: the request is invalid.
+    #[error("the API server rejected the request: {0}")]
     Invalid(String),
-    /// No answer in time: it may have happened.
-    #[error("no answer within {} s; it may have happened", limit.as_secs())]
+    /// The request timed out. The write may have been applied.
+    #[error("no response within {}; the write may have been applied", maint_core::text::duration(limit.as_secs()))]
     TimedOut {
-        /// The limit.
+        /// The timeout.
         limit: Duration,
     },
-    /// No connection, or one that was cut: it may have happened.
-    #[error("no answer ({0}); it may have happened")]
+    /// The connection failed or was interrupted. The write may have been applied.
+    #[error("no response ({0}); the write may have been applied")]
     Transport(String),
-    /// A read without an answer: nothing can have happened.
-    #[error("could not be read: {0}")]
+    /// A read got no response. Nothing was changed.
+    #[error("read failed: {0}")]
     NotRead(String),
-    /// Any other answer.
-    #[error("the API server failed: {0}")]
+    /// Any other response.
+    #[error("API server error: {0}")]
     Server(String),
 }
 
 impl WriteError {
-    /// Label of metrics and Events.
+    /// Returns the label used in metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
@@ -58,7 +58,7 @@ impl WriteError {
         }
     }
 
-    /// The API server's message, if it answered and did not accept the request.
+    /// Returns the API server's message if it rejected the request.
     #[must_use]
     pub fn rejection(&self) -> Option<&str> {
         match self {
@@ -71,17 +71,19 @@ impl WriteError {
         }
     }
 
-    /// The same of a request that changes nothing.
+    /// Converts the error for a read, which cannot have changed anything.
     #[must_use]
     pub fn for_read(self) -> Self {
         match self {
-            Self::TimedOut { limit } => Self::NotRead(format!("no answer within {} s", limit.as_secs())),
+            Self::TimedOut { limit } => {
+                Self::NotRead(format!("no response within {}", maint_core::text::duration(limit.as_secs())))
+            }
             Self::Transport(why) => Self::NotRead(why),
             other => other,
         }
     }
 
-    /// From an answer's code and message.
+    /// Classifies a response by its status code and message.
     #[must_use]
     pub fn from_response(code: u16, message: String) -> Self {
         match code {

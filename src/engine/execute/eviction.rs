@@ -1,4 +1,4 @@
-//! One eviction, and what its answer means: told apart by cause and status, never by the code alone.
+//! Sends one eviction and classifies the response by its causes and Status, never by the HTTP code alone.
 
 use std::time::Duration;
 
@@ -11,23 +11,23 @@ use super::call::{BodyFormat, Calls, Reply, WRITE_LIMIT};
 use super::{KubeFenced, WriteError};
 use crate::leader::LeaseGuard;
 
-/// How long an eviction may take: a webhook has up to 30 s (`timeoutSeconds`), and the server itself tries for about
-/// 10 s where others write the budget at the same time.
+/// Timeout of an eviction. A webhook may take 30s (`timeoutSeconds`), and the API server retries conflicting budget
+/// updates for about 10s.
 pub const EVICTION_LIMIT: Duration = Duration::from_secs(35);
 
-/// What is known of a pod right before its eviction.
+/// What is known about a pod just before its eviction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PodPresence {
-    /// A watch shows it on its node, alive, with its uid.
+    /// A watch shows the pod on its node, with the same UID and not terminating.
     Present,
-    /// No watch shows it: it is read before it is evicted.
+    /// No watch shows the pod, so it is read before the eviction.
     Unknown,
 }
 
 impl<C: Calls> KubeFenced<C> {
-    /// Sends one eviction. The lease must be valid for as long as any write takes, not for the whole limit: a Lease is
-    /// shorter than that. The caller drops the request when the lease is lost; what the API server has of it by then is
-    /// guarded by the pod's uid and by its budget.
+    /// Sends one eviction. The Lease must outlast only a normal write, because it is shorter than [`EVICTION_LIMIT`].
+    /// If the Lease is lost, the caller drops the request. The UID precondition and the budget guard a request that has
+    /// already arrived.
     pub(super) async fn evict_one(
         &self,
         guard: &LeaseGuard,
@@ -42,7 +42,7 @@ impl<C: Calls> KubeFenced<C> {
         }
         guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
         let Eviction { namespace, name, .. } = eviction;
-        // A key that the server does not know would be dropped with what it guards: better refused.
+        // Use strict validation, because the server would otherwise drop an unknown key and its precondition.
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction?fieldValidation=Strict");
         let reply =
             self.calls.exchange(Method::POST, &path, BodyFormat::Json, Some(body(eviction)), EVICTION_LIMIT).await;
@@ -52,14 +52,14 @@ impl<C: Calls> KubeFenced<C> {
         };
         match &answer {
             EvictionResponse::Accepted | EvictionResponse::Gone => {
-                tracing::debug!(namespace, name, answer = answer.category(), "evicted")
+                tracing::debug!(namespace, name, answer = answer.category(), "evicted the pod")
             }
-            other => tracing::info!(namespace, name, answer = other.category(), ?other, "did not evict"),
+            other => tracing::info!(namespace, name, answer = other.category(), ?other, "eviction failed"),
         }
         Ok(answer)
     }
 
-    /// Reads the pod; an answer where there is nothing to evict, or where that is not known.
+    /// Reads the pod. Returns a result if there is nothing to evict or the read failed, and `None` to proceed.
     async fn precheck(&self, node: &str, eviction: &Eviction) -> Option<EvictionResponse> {
         let Eviction { namespace, name, .. } = eviction;
         let path = format!("/api/v1/namespaces/{namespace}/pods?fieldSelector=metadata.name%3D{name}");
@@ -75,7 +75,7 @@ impl<C: Calls> KubeFenced<C> {
     }
 }
 
-/// What a fresh read says before anything is sent; none: it is as it was planned.
+/// Compares the current pod with the planned eviction. Returns `None` if the eviction can proceed.
 fn compare_with_plan(pod: Option<&Value>, node: &str, eviction: &Eviction) -> Option<EvictionResponse> {
     let Some(pod) = pod else { return Some(EvictionResponse::Gone) };
     let text = |pointer: &str| pod.pointer(pointer).and_then(Value::as_str);
@@ -86,7 +86,7 @@ fn compare_with_plan(pod: Option<&Value>, node: &str, eviction: &Eviction) -> Op
     terminating.then_some(EvictionResponse::Accepted)
 }
 
-/// The body of `policy/v1` Eviction. Its options are `deleteOptions`: grace and uid count nowhere else.
+/// Builds a `policy/v1` Eviction. The grace period and the UID take effect only in `deleteOptions`.
 fn body(eviction: &Eviction) -> Value {
     let mut options = json!({"preconditions": {"uid": eviction.uid}});
     mutant!(EvictsByName => options = json!({}));
@@ -99,17 +99,17 @@ fn body(eviction: &Eviction) -> Value {
     })
 }
 
-/// What an answer means.
+/// Classifies the response to an eviction.
 #[must_use]
 pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
     let status = reply.document.as_deref();
     let text = |pointer: &str| status.and_then(|status| status.pointer(pointer)).and_then(Value::as_str);
     let message = || match text("/message").unwrap_or(&reply.text).trim() {
-        "" => format!("HTTP {} without a word", reply.code),
+        "" => format!("HTTP {} without a message", reply.code),
         detail => detail.to_owned(),
     };
     if matches!(reply.code, 200 | 201) {
-        // A failure is never told with these codes; should it be, it is none of success.
+        // The API server does not report failures with these codes. If it ever does, do not treat that as success.
         return match text("/status") {
             Some("Failure") => EvictionResponse::Unknown { message: format!("HTTP {}: {}", reply.code, message()) },
             _ => EvictionResponse::Accepted,
@@ -131,7 +131,7 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
         },
         409 => EvictionResponse::UidConflict,
         403 if cause(status, "NamespaceTerminating").is_some() => EvictionResponse::NamespaceTerminating,
-        // The budget itself is in no state to be spent (`checkAndDecrement`): no right is missing.
+        // The budget is in a state that allows no decrement (`checkAndDecrement`). This is not an RBAC error.
         403 if text("/details/kind").is_some_and(|kind| kind.starts_with("poddisruptionbudget")) => {
             let budget = text("/details/name").map(str::to_owned);
             EvictionResponse::RefusedByBudget { budget, message: message(), retry_after_seconds }
@@ -141,26 +141,26 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
             EvictionResponse::TwoBudgets { message: message() }
         }
         400 | 405 | 406 | 413 | 415 | 422 => EvictionResponse::Invalid { message: message() },
-        // 401: a token that is renewed, or an API server that cannot check it now.
+        // A 401 can mean that the token is being renewed or that the API server cannot check it right now.
         401 | 500..=599 => EvictionResponse::Transient { message: format!("HTTP {}: {}", reply.code, message()) },
         code => EvictionResponse::Unknown { message: format!("HTTP {code}: {}", message()) },
     }
 }
 
-/// The message of the first cause of a kind.
+/// Returns the message of the first cause with this reason.
 fn cause<'s>(status: Option<&'s Value>, kind: &str) -> Option<&'s str> {
     let causes = status?.pointer("/details/causes")?.as_array()?;
     let found = causes.iter().find(|cause| cause.get("reason").and_then(Value::as_str) == Some(kind))?;
     Some(found.get("message").and_then(Value::as_str).unwrap_or_default())
 }
 
-/// Whether admission refuses: a webhook, or a ValidatingAdmissionPolicy, which says it without the article.
+/// Whether admission denied the request. The message of a ValidatingAdmissionPolicy omits the word "the".
 fn is_admission_denial(message: &str) -> bool {
     message.contains("denied the request")
         || (message.contains("ValidatingAdmissionPolicy") && message.contains("denied request"))
 }
 
-/// The budget that a cause names.
+/// Extracts the budget name from a cause.
 fn budget_in(cause: &str) -> Option<String> {
     let rest = cause.strip_prefix("The disruption budget ")?;
     rest.split(' ').next().filter(|name| !name.is_empty()).map(str::to_owned)

@@ -1,8 +1,8 @@
-//! kured's lock: a JSON patch that tests the value as read, so that nobody's lock is ever written over.
+//! Writes kured's lock with a JSON patch that tests the previous value, so that another holder is never overwritten.
 //!
-//! Measured on kube-apiserver 1.34.4: a failed `test` answers 422 with one generic text; `test` with null passes while
-//! the annotation is absent. A merge patch with a resourceVersion would conflict with every change of the DaemonSet's
-//! status, of which there are many while a node reboots.
+//! On kube-apiserver 1.34.4, a failed `test` returns 422 with a generic message, and `test` with null passes if the
+//! annotation is absent. A merge patch with a resourceVersion would conflict with the DaemonSet's frequent status
+//! changes during a reboot.
 
 use maint_core::plan::SetLock;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ pub(super) fn path(set: &SetLock) -> String {
     format!("/apis/apps/v1/namespaces/{}/daemonsets/{}?fieldManager=maint", set.namespace, set.name)
 }
 
-/// The patch.
+/// Builds the JSON patch.
 pub(crate) fn patch(set: &SetLock) -> Value {
     // RFC 6901: `~` and `/` are escaped in a pointer.
     let key = set.key.replace('~', "~0").replace('/', "~1");
@@ -48,7 +48,7 @@ mod tests {
                 json!([{"op": "test", "path": path, "value": "a"}, {"op": "add", "path": path, "value": "b"}]),
             ),
             (
-                "give back",
+                "release",
                 Some("a"),
                 None,
                 json!([{"op": "test", "path": path, "value": "a"}, {"op": "remove", "path": path}]),

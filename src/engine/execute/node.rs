@@ -1,11 +1,12 @@
-//! Patches of nodes: one merge patch each, guarded by resourceVersion, the annotation in the same write as the cordon.
+//! Node patches. Each is one merge patch guarded by the resourceVersion, so the cordon and its annotation change
+//! together.
 
 use jiff::Timestamp;
 use maint_core::api::{Time, names};
 use maint_core::plan::Effect;
 use serde_json::{Value, json};
 
-/// The merge patch of a node act; none for acts that are no node's.
+/// Returns the merge patch for an effect, or `None` if the effect does not change a node.
 pub(super) fn patch(effect: &Effect) -> Option<Value> {
     match effect {
         Effect::Cordon { resource_version, owner, .. } => {
@@ -31,7 +32,7 @@ pub(super) fn patch(effect: &Effect) -> Option<Value> {
     }
 }
 
-/// The merge patch that says that a boot was found good.
+/// Builds the merge patch that marks a boot as verified.
 pub(super) fn verified_patch(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
     let proven = json!({"bootID": boot_id, "at": Time::from(at)}).to_string();
     json!({"metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}}})
@@ -49,7 +50,7 @@ mod tests {
             resource_version: "7".into(),
             owner: Owner { maintenance: "u".into(), term: 3 },
         };
-        let body = patch(&effect).expect("a node act");
+        let body = patch(&effect).expect("a node effect");
         assert_eq!(body["metadata"]["resourceVersion"], "7");
         assert_eq!(body["metadata"]["annotations"]["maint.dev/owner"], r#"{"maintenance":"u","term":3}"#);
         assert_eq!(body["spec"]["unschedulable"], true);
@@ -58,7 +59,7 @@ mod tests {
     #[test]
     fn uncordon_removes_the_reboot_request() {
         let effect = Effect::Uncordon { node: "worker2".into(), resource_version: "8".into() };
-        let body = patch(&effect).expect("a node act");
+        let body = patch(&effect).expect("a node effect");
         assert!(body["spec"]["unschedulable"].is_null());
         assert!(body["metadata"]["annotations"]["maint.dev/reboot-requested"].is_null());
     }

@@ -1,4 +1,4 @@
-//! The port of fenced writes: none of them can be expressed without a lease.
+//! The interface for fenced writes. Every method requires a Lease guard.
 
 use std::future::Future;
 
@@ -9,12 +9,12 @@ use maint_core::plan::Effect;
 use super::{PodPresence, StateWrite, WriteError};
 use crate::leader::LeaseGuard;
 
-/// Writes that change nodes, pods, the status of records and what the leader remembers.
+/// Writes to nodes, pods, Maintenance status and `maint-state`.
 pub trait Fenced: Send + Sync {
-    /// Writes a record's status, guarded by the record's resourceVersion.
+    /// Writes the status of a Maintenance, guarded by its resourceVersion.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where somebody wrote the record since it was read: the caller reads again.
+    /// [`WriteError::Conflict`] if the Maintenance changed since it was read. The caller must read it again.
     fn write_status(
         &self,
         guard: &LeaseGuard,
@@ -22,20 +22,20 @@ pub trait Fenced: Send + Sync {
         status: &MaintenanceStatus,
     ) -> impl Future<Output = Result<Maintenance, WriteError>> + Send;
 
-    /// Writes what the leader remembers, guarded by the ConfigMap's resourceVersion.
+    /// Writes the ConfigMap `maint-state`, guarded by its resourceVersion.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where somebody wrote it, or created it, since it was read: the caller reads again.
+    /// [`WriteError::Conflict`] if it was changed or created since it was read. The caller must read it again.
     fn write_state(
         &self,
         guard: &LeaseGuard,
         write: &StateWrite,
     ) -> impl Future<Output = Result<(), WriteError>> + Send;
 
-    /// Evicts one pod of a node, guarded by its uid, and says what the API answered. Nothing is retried.
+    /// Evicts one pod, guarded by its UID, and returns the response. It does not retry.
     ///
     /// # Errors
-    /// [`WriteError::NotLeading`]: nothing was sent.
+    /// [`WriteError::NotLeading`], in which case nothing was sent.
     fn evict(
         &self,
         guard: &LeaseGuard,
@@ -44,10 +44,10 @@ pub trait Fenced: Send + Sync {
         presence: PodPresence,
     ) -> impl Future<Output = Result<EvictionResponse, WriteError>> + Send;
 
-    /// Does one act, but for evictions, which have answers of their own.
+    /// Applies one effect other than an eviction.
     ///
     /// # Errors
-    /// See [`WriteError`]; after each of them the caller looks at the world again.
+    /// See [`WriteError`]. After any error, the caller must read the cluster again.
     fn perform(
         &self,
         guard: &LeaseGuard,

@@ -1,4 +1,4 @@
-//! The preflight pod: the action's or the sentinel's pod, with a script that only checks.
+//! The preflight pod. It is the action pod or the sentinel pod with a script that only checks.
 
 use k8s_openapi::api::core::v1::Pod;
 use maint_core::config::Settings;
@@ -6,14 +6,14 @@ use maint_core::plan::Preflight;
 
 use super::{action_pod, sentinel_pod};
 
-/// Looks the command up on the host. Exit code 127 means that the host has no shell to do that with.
+/// Checks that the command exists on the host. Exit code 127 means that the host has no shell for the check.
 const FIND_COMMAND: &str = r#"command -v nsenter >/dev/null || { echo "the image has no nsenter"; exit 1; }
 nsenter --target 1 --mount --uts --ipc --net --pid -- \
   /bin/sh -c 'command -v "$1" || { echo "$1 was not found on the node"; exit 1; }' sh "$1" || [ $? = 127 ]"#;
 
 const CHECK_DIRECTORY: &str = r#"[ -w "${FILE%/*}" ] || { echo "the sentinel's directory is not writable"; exit 1; }"#;
 
-/// The pod. Admission and the kubelet treat it like the one that it stands in for.
+/// Builds the pod. Admission and the kubelet treat it like the real one.
 pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &str) -> Pod {
     let (mut pod, script) = match of {
         Preflight::ActionPod => (action_pod::manifest(&settings.action.pod, name, node, ""), FIND_COMMAND),

@@ -1,4 +1,4 @@
-//! Reports, and the proofs that follow from them: written by the leader, read by anybody.
+//! Reads and writes MaintenanceReports, and marks nodes as verified. Only the leader writes.
 
 use std::sync::Arc;
 
@@ -13,35 +13,35 @@ use super::{BodyFormat, Calls, KubeCalls, WRITE_LIMIT, WriteError, name_in, node
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
-/// Path of the reports.
+/// The API path of MaintenanceReports.
 pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
-/// Reports in a page of a list.
+/// Page size of a list.
 const PAGE: u32 = 100;
-/// Pages read at most.
+/// Maximum number of pages in one list.
 const MAX_PAGES: usize = 50;
 
-/// Reads and writes reports. As an object, so that who has no reports needs no type for them.
+/// Reads and writes reports. It is used as a trait object, so that callers need no type parameter for it.
 pub trait Reports: Send + Sync {
-    /// All reports. One that cannot be understood is named in the log and left out.
+    /// Lists all reports. Malformed ones are logged and skipped.
     ///
     /// # Errors
-    /// If they could not be read.
+    /// If the list failed.
     fn list(&self) -> BoxFuture<'_, Result<Vec<MaintenanceReport>, WriteError>>;
 
-    /// Creates a report without its status, which the API would drop.
+    /// Creates a report. The API server ignores its status.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where one of that name exists.
+    /// [`WriteError::Conflict`] if a report with that name exists.
     fn create<'a>(
         &'a self,
         guard: &'a LeaseGuard,
         report: &'a MaintenanceReport,
     ) -> BoxFuture<'a, Result<MaintenanceReport, WriteError>>;
 
-    /// Writes a report's status, guarded by its resourceVersion.
+    /// Writes the status of a report, guarded by its resourceVersion.
     ///
     /// # Errors
-    /// [`WriteError::Conflict`] where somebody wrote it since it was read.
+    /// [`WriteError::Conflict`] if the report changed since it was read.
     fn write_status<'a>(
         &'a self,
         guard: &'a LeaseGuard,
@@ -56,7 +56,7 @@ pub trait Reports: Send + Sync {
         report: &'a MaintenanceReport,
     ) -> BoxFuture<'a, Result<(), WriteError>>;
 
-    /// Writes on a node that a post-check found its boot good, guarded by the node's resourceVersion.
+    /// Marks a node's boot as verified by a post-check, guarded by the node's resourceVersion.
     fn mark_verified<'a>(
         &'a self,
         guard: &'a LeaseGuard,
@@ -64,14 +64,14 @@ pub trait Reports: Send + Sync {
     ) -> BoxFuture<'a, Result<(), WriteError>>;
 }
 
-/// Reports through calls to the API: those of a kube client, or of whatever answers alike.
+/// Implements [`Reports`] through [`Calls`], backed by a kube client or a fake.
 #[derive(Clone)]
 pub struct KubeReports<C = KubeCalls> {
     calls: C,
 }
 
 impl KubeReports {
-    /// A port. The client must not retry by itself.
+    /// Creates an instance. The client must have retries disabled.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self::with_calls(KubeCalls::new(client, clock))
@@ -79,7 +79,7 @@ impl KubeReports {
 }
 
 impl<C> KubeReports<C> {
-    /// A port through these calls.
+    /// Creates an instance that uses `calls`.
     #[must_use]
     pub const fn with_calls(calls: C) -> Self {
         Self { calls }
@@ -108,13 +108,14 @@ impl<C: Calls> KubeReports<C> {
     ) -> Result<MaintenanceReport, WriteError> {
         let body = serde_json::to_value(report).map_err(|error| WriteError::Invalid(error.to_string()))?;
         let response = self.call(guard, method, path, BodyFormat::Json, body).await?;
-        MaintenanceReport::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        MaintenanceReport::deserialize(&*response)
+            .map_err(|error| WriteError::Server(format!("invalid response: {error}")))
     }
 
-    /// All reports, and why others cannot be understood.
+    /// Lists all reports, with an error message for each malformed one.
     ///
     /// # Errors
-    /// If they could not be read.
+    /// If the list failed.
     pub async fn all(&self) -> Result<(Vec<MaintenanceReport>, Vec<String>), WriteError> {
         let (mut reports, mut malformed) = (Vec::new(), Vec::new());
         let mut next = String::new();
@@ -139,7 +140,7 @@ impl<C: Calls> KubeReports<C> {
     async fn list_valid(&self) -> Result<Vec<MaintenanceReport>, WriteError> {
         let (reports, malformed) = self.all().await?;
         for why in malformed {
-            tracing::error!(why, "left out a report that cannot be understood");
+            tracing::error!(why, "skipped a malformed report");
         }
         Ok(reports)
     }

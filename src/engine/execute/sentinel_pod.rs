@@ -1,14 +1,14 @@
-//! The short pods that put kured's sentinel file on a node and take it away.
+//! The short-lived pods that create and remove kured's sentinel file on a node.
 //!
-//! kured's own mount of the file is read-only, so a pod with the file's folder as a host path is the way; it needs no
-//! privilege beyond that path. Where SELinux confines containers, its namespace must let them write there.
+//! kured mounts the file read-only, so these pods mount its directory as a host path. They need no other privilege.
+//! With SELinux, their namespace must be allowed to write there.
 
 use k8s_openapi::api::core::v1::{Container, HostPathVolumeSource, Pod, PodSpec, SecurityContext, Volume, VolumeMount};
 use maint_core::config::SentinelPod;
 
 use super::pod;
 
-/// Makes the file where there is none, on the boot that it was asked for only. The file says whose it is.
+/// Creates the file if it is missing and the boot ID matches. The content identifies the owner.
 const CREATE: &str = r#"now="$(cat /proc/sys/kernel/random/boot_id)"
 if [ "$now" != "$EXPECTED_BOOT_ID" ]; then
   echo "boot $now is not $EXPECTED_BOOT_ID: nothing to do"
@@ -23,7 +23,7 @@ else
   exit 1
 fi"#;
 
-/// Removes the file where it still says that it is ours.
+/// Removes the file if it still contains maint's marker.
 const REMOVE: &str = r#"if [ ! -e "$FILE" ]; then
   echo "$FILE is gone"
 elif [ "$(cat "$FILE")" != "$MARK" ]; then
@@ -32,26 +32,26 @@ else
   rm "$FILE" && echo "removed $FILE"
 fi"#;
 
-/// Seconds after which the kubelet ends the pod.
+/// Seconds after which the kubelet terminates the pod.
 const DEADLINE_SECONDS: i64 = 120;
-/// Where the file's folder is in the pod.
+/// The mount path of the file's directory.
 const MOUNT_PATH: &str = "/sentinel";
 
-/// One of the two pods.
+/// The parameters of a sentinel pod.
 pub(super) struct SentinelRequest<'a> {
-    /// Its name.
+    /// The pod name.
     pub(super) name: &'a str,
     /// The node.
     pub(super) node: &'a str,
     /// The file on the node, an absolute path.
     pub(super) path: &'a str,
-    /// What the file says.
+    /// The content of the file.
     pub(super) mark: &'a str,
-    /// The boot on which it is wanted; none: it is taken away.
+    /// The boot ID on which to create the file; `None` to remove it.
     pub(super) wanted_on: Option<&'a str>,
 }
 
-/// The pod. It is bound to the node by name: the node is cordoned, the scheduler would not place it.
+/// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn manifest(settings: &SentinelPod, request: &SentinelRequest<'_>) -> Pod {
     let (folder, file) = request.path.rsplit_once('/').unwrap_or_default();
     let folder = if folder.is_empty() { "/" } else { folder };
@@ -103,7 +103,7 @@ mod tests {
         assert!(pod["spec"]["hostPID"].is_null());
     }
 
-    /// Runs a script as the pod would, with the file at another place.
+    /// Runs a script as the pod would, but on a file at another path.
     fn run(script: &str, file: &Path, boot: &str) -> (bool, String) {
         let output = Command::new("/bin/sh")
             .args(["-c", &script.replace("cat /proc/sys/kernel/random/boot_id", "echo boot-1")])

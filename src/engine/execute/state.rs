@@ -1,20 +1,21 @@
-//! ConfigMap `maint-state`: created if it is not there, else only the keys that changed, guarded by resourceVersion.
+//! Writes the ConfigMap `maint-state`. It is created if missing. Otherwise, the changed keys are patched, guarded by
+//! the resourceVersion.
 
 use std::collections::BTreeMap;
 
 use maint_core::api::names;
 use serde_json::{Value, json};
 
-/// What is written to `maint-state`.
+/// A write to `maint-state`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateWrite {
-    /// The resourceVersion that was read; none where there is no ConfigMap.
+    /// The resourceVersion that was read; `None` if the ConfigMap does not exist.
     pub resource_version: Option<String>,
-    /// Keys and their new text.
+    /// The keys and their new values.
     pub data: BTreeMap<&'static str, String>,
 }
 
-/// The body: a merge patch, or the whole object where there is none.
+/// Builds a merge patch, or the complete object if the ConfigMap does not exist.
 pub(super) fn body(write: &StateWrite, namespace: &str) -> Value {
     match &write.resource_version {
         Some(version) => json!({"metadata": {"resourceVersion": version}, "data": write.data}),

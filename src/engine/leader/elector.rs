@@ -1,4 +1,4 @@
-//! Drives one candidate: sends what the pure step wants, wakes it, and shows what came of it.
+//! Runs one election candidate. It performs the actions of the pure state machine and publishes the leadership state.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -15,43 +15,43 @@ use super::guard::{LeaseGuard, Validity};
 use super::store::LeaseStore;
 use crate::runtime::{Env, Instant};
 
-/// Who leads, as this replica knows it.
+/// The leadership state as known to this replica.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Leadership {
-    /// Nothing is known yet, or nothing could be read for a whole duration of the Lease.
+    /// Nothing is known yet, or the Lease has been unreadable for its full duration.
     Unknown,
-    /// Another replica leads, or nobody.
+    /// Another replica is the leader, or there is no leader.
     Following {
-        /// Its identity: pod name, `_`, a random suffix.
+        /// The holder's identity: the pod name, `_` and a random suffix.
         holder: Option<String>,
     },
-    /// This replica leads.
+    /// This replica is the leader.
     Leading(LeaseGuard),
-    /// This replica led and lost the Lease. It will not stand again: the process must end.
+    /// This replica lost the Lease. It does not rejoin the election, and the process must exit.
     Lost(Lost),
-    /// The candidacy ended without a loss: resigned, or its task is gone.
+    /// The candidate resigned, or its task ended.
     Resigned,
 }
 
-/// How giving the Lease up went.
+/// The result of releasing the Lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Release {
-    /// Another replica can take it at once, or we held none.
+    /// Another replica can acquire the Lease immediately, or this replica did not hold it.
     Confirmed,
-    /// The API did not confirm it: it runs out by itself.
+    /// The API server did not confirm the release. The Lease will expire.
     Unconfirmed,
 }
 
-/// The candidate cannot stand.
+/// The election cannot be started.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ElectionError {
-    /// The settings make no sense.
+    /// The settings are invalid.
     #[error(transparent)]
     Settings(#[from] InvalidTiming),
 }
 
 impl ElectionError {
-    /// Label of metrics and Events.
+    /// Returns the label used in metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
@@ -60,12 +60,12 @@ impl ElectionError {
     }
 }
 
-/// The candidacy is over: its task has ended.
+/// The candidate's task has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the candidacy is over")]
+#[error("leader election has stopped")]
 pub struct ElectionStopped;
 
-/// A candidate at work. Dropping all of its handles ends it and its tenure, without releasing the Lease.
+/// A handle to a running candidate. Dropping all handles ends the candidacy and its term without releasing the Lease.
 #[derive(Debug, Clone)]
 pub struct Candidacy {
     identity: Arc<str>,
@@ -81,48 +81,48 @@ enum Command {
 }
 
 impl Candidacy {
-    /// Pod name, `_`, a random suffix of this process.
+    /// Returns the identity: the pod name, `_` and a random suffix for this process.
     #[must_use]
     pub fn identity(&self) -> &str {
         &self.identity
     }
 
-    /// Who leads, and every change of it.
+    /// Subscribes to the leadership state.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
     }
 
-    /// While true, a Lease that somebody released is left to others; one that nobody renews is taken all the same. A
-    /// leader goes on until it releases.
+    /// While abstaining, the candidate leaves a released Lease to others but still acquires an expired one. A leader
+    /// remains the leader until it releases.
     ///
     /// # Errors
-    /// If the candidacy is over.
+    /// If the election has stopped.
     pub async fn abstain(&self, abstains: bool) -> Result<(), ElectionStopped> {
         self.commands.send(Command::Abstain(abstains)).await.map_err(|_| ElectionStopped)
     }
 
-    /// Tells the highest term found in records. The next tenure has a higher one, even if somebody deleted the Lease.
+    /// Reports the highest term found in stored objects. The next term is higher, even if the Lease was deleted.
     ///
     /// # Errors
-    /// If the candidacy is over.
+    /// If the election has stopped.
     pub async fn known_term(&self, term: Term) -> Result<(), ElectionStopped> {
         self.commands.send(Command::KnownTerm(term)).await.map_err(|_| ElectionStopped)
     }
 
-    /// Gives the Lease up and waits like any other candidate. **Only after all guarded work has stopped**: the guard
-    /// ends with the call, and another replica may act before it returns.
+    /// Releases the Lease and remains a candidate. **Call this only after all guarded work has stopped.** It
+    /// invalidates the guard, and another replica may act before it returns.
     ///
     /// # Errors
-    /// If the candidacy is over.
+    /// If the election has stopped.
     pub async fn release(&self) -> Result<Release, ElectionStopped> {
         self.leave(false).await
     }
 
-    /// Gives the Lease up and ends the candidacy. **Only after all guarded work has stopped.**
+    /// Releases the Lease and ends the candidacy. **Call this only after all guarded work has stopped.**
     ///
     /// # Errors
-    /// If the candidacy is over already.
+    /// If the election has already stopped.
     pub async fn resign(&self) -> Result<Release, ElectionStopped> {
         self.leave(true).await
     }
@@ -134,10 +134,10 @@ impl Candidacy {
     }
 }
 
-/// Stands as a candidate for the Lease of `store`.
+/// Joins the leader election for the Lease in `store`.
 ///
 /// # Errors
-/// If the settings make no sense.
+/// If the settings are invalid.
 pub fn start_election<S: LeaseStore>(
     env: &Env,
     store: S,
@@ -149,7 +149,7 @@ pub fn start_election<S: LeaseStore>(
     Ok(candidacy)
 }
 
-/// A candidate and the work of its task.
+/// Returns a candidate and the future that runs it.
 pub(super) fn candidate<S: LeaseStore>(
     env: &Env,
     store: S,
@@ -157,7 +157,7 @@ pub(super) fn candidate<S: LeaseStore>(
     pod: &str,
 ) -> Result<(Candidacy, impl Future<Output = ()> + Send + 'static), ElectionError> {
     let limits = LeaseTiming::try_from(settings)?;
-    // A restarted process is another candidate: what its predecessor left on its way may still arrive.
+    // A restarted process gets a new identity, because requests from its predecessor may still arrive.
     let identity = format!("{pod}_{}", env.rng.suffix(10));
     let (shown, leadership) = watch::channel(Leadership::Unknown);
     let (commands, receiver) = mpsc::channel(8);
@@ -191,7 +191,7 @@ struct Elector<S> {
     availability: watch::Sender<Availability>,
 }
 
-/// What is shown. However the task ends, its guard ends with it.
+/// Publishes the leadership state. It invalidates the guard however the task ends.
 struct LeadershipPublisher(watch::Sender<Leadership>);
 
 impl LeadershipPublisher {
@@ -236,7 +236,7 @@ impl<S: LeaseStore> Elector<S> {
         }
     }
 
-    /// Waits for the next event; none when nobody holds a handle any more.
+    /// Waits for the next event. Returns `None` when all handles are dropped.
     async fn next(&mut self, receiver: &mut mpsc::Receiver<Command>) -> Option<EventKind> {
         let clock = self.env.clock.clone();
         let valid_until = self.state.valid_until().map(|until| self.origin + until);
@@ -270,7 +270,7 @@ impl<S: LeaseStore> Elector<S> {
             Command::Abstain(abstains) => EventKind::Abstain(abstains),
             Command::KnownTerm(term) => EventKind::KnownTerm(term),
             Command::Release { resign, done } => {
-                // The guard ends before the request that lets others act is sent.
+                // Invalidate the guard before sending the request that lets other replicas act.
                 if matches!(&*self.publisher.0.borrow(), Leadership::Leading(_)) {
                     self.publish_following();
                 }
@@ -299,7 +299,7 @@ impl<S: LeaseStore> Elector<S> {
                     self.validity(valid_until),
                     self.availability.subscribe(),
                 );
-                tracing::info!(%term, "leading");
+                tracing::info!(%term, "became the leader");
                 self.publisher.publish(Leadership::Leading(guard));
             }
             Action::Renewed { valid_until } => {
@@ -316,7 +316,7 @@ impl<S: LeaseStore> Elector<S> {
             Action::Released { confirmed } => {
                 let release = if confirmed { Release::Confirmed } else { Release::Unconfirmed };
                 for done in self.leaving.drain(..) {
-                    // Who asked may be gone; the Lease is released all the same.
+                    // The caller may be gone. The Lease is released regardless.
                     let _ = done.send(release);
                 }
             }
@@ -338,7 +338,7 @@ impl<S: LeaseStore> Elector<S> {
                 .await
                 .unwrap_or_else(|elapsed| LeaseResponse::Failed(elapsed.to_string()));
             if let LeaseResponse::Failed(why) = &answer {
-                tracing::warn!(%why, "the Lease could not be read or written");
+                tracing::warn!(%why, "failed to read or write the Lease");
                 store.fail_over();
             }
             answer

@@ -1,4 +1,4 @@
-//! What guarded work carries: proof that this process leads, for long enough.
+//! The guard that shows that this process is the leader and will remain so for long enough.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::runtime::{Clock, Instant};
 
-/// Proof of a tenure. Clones are one guard; it ends with the tenure and is never valid again.
+/// Represents one term as leader. Clones share their state. After the term ends, the guard is never valid again.
 #[derive(Debug, Clone)]
 pub struct LeaseGuard(Arc<Shared>);
 
@@ -25,36 +25,36 @@ struct Shared {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Validity {
-    /// End on the monotonic clock.
+    /// The expiry on the monotonic clock.
     pub(super) until: Instant,
-    /// End on our own wall clock, counted from the same instant. It can only shorten: the monotonic clock stands still
-    /// while a machine is suspended, the wall clock mostly does not.
+    /// The same expiry on the local wall clock. It can only shorten the validity. It covers a suspended machine, whose
+    /// monotonic clock stops.
     pub(super) wall_until: Timestamp,
 }
 
-/// The call must not be made.
+/// The guarded call must not be made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotLeading {
-    /// The tenure is over.
-    #[error("this replica does not lead any more (term {term})")]
+    /// The term has ended.
+    #[error("this replica is no longer the leader (term {term})")]
     Expired {
-        /// The term that is over.
+        /// The term that ended.
         term: Term,
     },
-    /// The tenure may be over before the call is.
+    /// The term may end before the call completes.
     #[error("the Lease (term {term}) is valid for {left:?}, but the call may take {needed:?}")]
     TooShort {
         /// The term.
         term: Term,
         /// How long the call may take.
         needed: Duration,
-        /// How long the tenure is sure to last.
+        /// The guaranteed remaining validity.
         left: Duration,
     },
 }
 
 impl NotLeading {
-    /// Label of metrics and Events.
+    /// Returns the label used in metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
@@ -75,7 +75,7 @@ impl LeaseGuard {
         Self(Arc::new(Shared { term, clock, token, validity: Mutex::new(validity), availability }))
     }
 
-    /// A guard of term 1 that is valid for so long.
+    /// Creates a guard for term 1 that is valid for `lasts`.
     #[cfg(test)]
     pub(crate) fn for_test(clock: &Clock, lasts: Duration) -> Self {
         let wall = SignedDuration::try_from(lasts).unwrap_or_default();
@@ -83,10 +83,10 @@ impl LeaseGuard {
         Self::new(Term(1), clock.clone(), validity, watch::Sender::default().subscribe())
     }
 
-    /// Asked right before each guarded call: does the tenure last longer than the call may take?
+    /// Checks that the term lasts longer than `needed`. Call this just before each guarded call.
     ///
     /// # Errors
-    /// If it is over, or may be before the call is.
+    /// If the term has ended or may end before the call completes.
     pub fn check(&self, needed: Duration) -> Result<Term, NotLeading> {
         let term = self.0.term;
         if self.0.token.is_cancelled() {
@@ -102,26 +102,26 @@ impl LeaseGuard {
         Ok(term)
     }
 
-    /// The fencing number that guarded writes carry.
+    /// Returns the term, which guarded writes carry as their fencing token.
     #[must_use]
     pub fn term(&self) -> Term {
         self.0.term
     }
 
-    /// What this replica's Lease requests have shown of the API, also before this tenure.
+    /// Returns the API availability observed by this replica's Lease requests, including those before this term.
     #[must_use]
     pub fn availability(&self) -> Availability {
         *self.0.availability.borrow()
     }
 
-    /// Cancelled at once when the tenure ends. Guarded tasks run under it or a child of it; cancelling a child ends
-    /// that task alone.
+    /// Returns a token that is cancelled as soon as the term ends. Cancelling the returned token affects only its own
+    /// tasks.
     #[must_use]
     pub fn child_token(&self) -> CancellationToken {
         self.0.token.child_token()
     }
 
-    /// Waits for the end of the tenure.
+    /// Waits for the end of the term.
     pub async fn ended(&self) {
         self.0.token.cancelled().await;
     }

@@ -1,4 +1,4 @@
-//! The Lease of a real cluster.
+//! Stores the Lease in a Kubernetes cluster.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -12,13 +12,13 @@ use maint_core::election::{LeaseRecord, LeaseResponse, ObservedLease, Term, Vers
 
 use super::store::LeaseStore;
 
-/// Makes a client with connections of its own, for one way to the API: the Service, or one API server's own address.
+/// Builds a new client for one API endpoint: the Service or an individual API server.
 pub type ClientSource = Box<dyn Fn() -> Result<Client, String> + Send + Sync>;
 
-/// The Lease `maint` in maint's namespace, by several ways to the API. The server that reboots may be the one that we
-/// talk to, so an attempt that failed is followed by one with a new client for the next way.
+/// The Lease `maint` in maint's namespace. After a failed attempt, a new client connects to the next API endpoint,
+/// because the current server may be rebooting.
 ///
-/// The clients must not retry by themselves (`default_retry = false`): the election does.
+/// The clients must have retries disabled (`default_retry = false`). The election retries instead.
 pub struct KubernetesLease {
     namespace: String,
     sources: Vec<ClientSource>,
@@ -29,12 +29,12 @@ pub struct KubernetesLease {
 struct Current {
     index: usize,
     client: Option<Client>,
-    /// Metadata of the Lease as last seen: a PUT must not strip what others put there.
+    /// The last observed metadata of the Lease. A PUT must preserve what other clients added.
     metadata: ObjectMeta,
 }
 
 impl KubernetesLease {
-    /// Nothing is sent yet. The ways are tried in this order and round again.
+    /// Creates the store without sending a request. The endpoints are tried in round-robin order.
     #[must_use]
     pub fn new(namespace: impl Into<String>, sources: Vec<ClientSource>) -> Self {
         Self { namespace: namespace.into(), sources, current: Mutex::new(Current::default()) }
@@ -45,7 +45,7 @@ impl KubernetesLease {
         let client = match &current.client {
             Some(client) => client.clone(),
             None => {
-                let source = self.sources.get(current.index).ok_or("no way to the API is known")?;
+                let source = self.sources.get(current.index).ok_or("no API endpoint is known")?;
                 let client = source()?;
                 current.client = Some(client.clone());
                 client
@@ -89,7 +89,7 @@ impl LeaseStore for KubernetesLease {
             Ok(api) => match api.create(&parameters(), &lease_of(&self.namespace, &record, None)).await {
                 Ok(lease) => self.observe(lease),
                 Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
-                // 404 too: then the namespace is missing.
+                // This includes a 404, which means that the namespace is missing.
                 Err(error) => failed(&error.to_string()),
             },
             Err(why) => failed(&why),
@@ -127,8 +127,7 @@ fn parameters() -> PostParams {
     PostParams { field_manager: Some(names::FIELD_MANAGER.to_owned()), ..PostParams::default() }
 }
 
-/// The Lease that a write sends: with a version it replaces that one and nothing else, and keeps what others put into
-/// its metadata, as last seen.
+/// Builds the Lease for a write. With `replaced`, it targets exactly that version and preserves its metadata.
 #[must_use]
 pub fn lease_of(namespace: &str, record: &LeaseRecord, replaced: Option<(Version, ObjectMeta)>) -> Lease {
     let (name, namespace) = (Some(names::LEASE.to_owned()), Some(namespace.to_owned()));
@@ -151,7 +150,7 @@ pub fn lease_of(namespace: &str, record: &LeaseRecord, replaced: Option<(Version
 
 fn encode(record: &LeaseRecord, metadata: ObjectMeta) -> Lease {
     let spec = LeaseSpec {
-        // No holder at all says "free" to every version of the API; an empty name may be refused one day.
+        // Every API version treats a missing holder as free. An empty string may be rejected in the future.
         holder_identity: Some(record.holder.clone()).filter(|holder| !holder.is_empty()),
         lease_duration_seconds: Some(i32::try_from(record.duration.as_secs()).unwrap_or(i32::MAX)),
         lease_transitions: Some(i32::try_from(record.term.0).unwrap_or(i32::MAX)),
@@ -162,10 +161,10 @@ fn encode(record: &LeaseRecord, metadata: ObjectMeta) -> Lease {
     Lease { metadata, spec: Some(spec) }
 }
 
-/// What the API showed. An odd duration or term is no reason to refuse: time and the version decide.
+/// Parses a Lease. An invalid duration or term is tolerated, because elapsed time and the version decide.
 ///
 /// # Errors
-/// If it has no uid or resourceVersion: then no write could name what it replaces.
+/// If the UID or the resourceVersion is missing, because a write needs both as preconditions.
 pub fn parse_lease(lease: &Lease) -> Result<ObservedLease, &'static str> {
     let spec = lease.spec.clone().unwrap_or_default();
     let uid = lease.metadata.uid.clone().ok_or("the Lease has no metadata.uid")?;
@@ -195,7 +194,7 @@ mod tests {
 
     type Log = Arc<Mutex<Vec<String>>>;
 
-    /// A way to an API that answers everything alike, and notes what it was asked.
+    /// A fake endpoint that gives the same response to every request and logs the requests.
     fn endpoint(name: &'static str, status: u16, answer: Value, log: &Log) -> ClientSource {
         let log = Arc::clone(log);
         Box::new(move || {
@@ -249,7 +248,7 @@ mod tests {
             ("read", 'g', 200, lease(), Some(seen.clone())),
             ("made by hand, without spec", 'g', 200, bare, Some(no_holder)),
             ("absent", 'g', 404, status(404, "NotFound"), Some(LeaseResponse::NotFound)),
-            ("no such resource: a proxy answers, or no API", 'g', 404, json!("404 page not found"), None),
+            ("a 404 from a proxy", 'g', 404, json!("404 page not found"), None),
             ("forbidden", 'g', 403, status(403, "Forbidden"), None),
             ("created", 'c', 201, lease(), Some(seen.clone())),
             ("created by another first", 'c', 409, status(409, "AlreadyExists"), Some(LeaseResponse::Conflict)),
@@ -258,7 +257,7 @@ mod tests {
             ("written by another first", 'u', 409, status(409, "Conflict"), Some(LeaseResponse::Conflict)),
             ("deleted", 'u', 404, status(404, "NotFound"), Some(LeaseResponse::NotFound)),
             ("overloaded", 'u', 429, status(429, "TooManyRequests"), None),
-            ("no version in the answer", 'g', 200, json!({"metadata": {"name": "maint"}}), None),
+            ("no version in the response", 'g', 200, json!({"metadata": {"name": "maint"}}), None),
         ];
         for (name, call, code, answer, expected) in rows {
             let store = KubernetesLease::new("maint", vec![endpoint("one", code, answer, &Log::default())]);

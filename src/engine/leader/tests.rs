@@ -1,4 +1,4 @@
-//! Candidates in virtual time over one Lease in memory, with everything that goes wrong on the way to it.
+//! Tests leader election in virtual time, with an in-memory Lease and injected faults.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -17,18 +17,18 @@ use super::guard::Validity;
 use super::*;
 use crate::runtime::{Clock, Env, TaskOwner};
 
-/// What happens to a request.
+/// A fault injected into a request.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fault {
-    /// It never arrives and is never answered.
+    /// The request never arrives.
     Hang,
-    /// It is done, and the answer never comes.
+    /// The request is applied, but the response is lost.
     LostResponse,
-    /// Somebody else's write came first.
+    /// Another client wrote first.
     Conflict,
-    /// It is done, and the answer takes so many seconds.
+    /// The request is applied, and the response takes this many seconds.
     Slow(u64),
-    /// The server says no.
+    /// The server returns an error.
     Refused,
 }
 
@@ -40,12 +40,12 @@ struct Api {
     history: Vec<(String, i64)>,
 }
 
-/// One candidate's way to the Lease.
+/// One candidate's connection to the Lease.
 #[derive(Clone)]
 struct FakeStore {
     api: Arc<Mutex<Api>>,
     clock: Clock,
-    /// For the next requests, one each.
+    /// The faults for the next requests, one per request.
     faults: Arc<Mutex<VecDeque<Fault>>>,
     /// While set, all requests hang.
     cut: Arc<AtomicBool>,
@@ -110,7 +110,7 @@ impl LeaseStore for FakeStore {
     }
 }
 
-/// A process that can be stopped, as by SIGSTOP: nothing in it runs, its clocks do.
+/// A process that can be suspended, as by SIGSTOP. Its code does not run, but its clocks advance.
 struct Stoppable<F> {
     stopped: Arc<AtomicBool>,
     inner: Pin<Box<F>>,
@@ -171,14 +171,14 @@ impl Cluster {
         Replica { store, candidacy, stopped, task }
     }
 
-    /// A released Lease is there, as after a rolling update.
+    /// Adds a released Lease, as left by a rolling update.
     fn released(self) -> Self {
         self.api.lock().expect("lock").write(LeaseRecord { term: Term(4), ..LeaseRecord::default() });
         self
     }
 
-    /// Lets time go by, looks every 50 ms, and wants never more than one valid guard. Gives the seconds after which
-    /// each of the replicas led first.
+    /// Advances time and asserts every 50 ms that at most one guard is valid. Returns after how many seconds each
+    /// replica first led.
     async fn watch(&self, seconds: u64, replicas: &[&Replica]) -> Vec<Option<f64>> {
         let mut led = vec![None; replicas.len()];
         let started = self.env.clock.instant();
@@ -210,7 +210,7 @@ async fn elects_one_leader_and_the_other_follows() {
     assert_eq!(*other.candidacy.leadership().borrow(), Leadership::Following { holder });
     assert!(
         cluster.api.lock().expect("lock").history[1..].iter().all(|entry| entry.1 == 5),
-        "a renewal is no new term"
+        "a renewal does not start a new term"
     );
 }
 
@@ -230,10 +230,10 @@ async fn leader_survives_a_reboot_of_its_api_server() {
     let rows: [(&str, &[Fault]); 6] = [
         ("a hang", &[Hang]),
         ("two hangs", &[Hang, Hang]),
-        ("an answer lost", &[LostResponse]),
-        ("an answer lost, then a hang", &[LostResponse, Hang]),
+        ("a lost response", &[LostResponse]),
+        ("a lost response, then a hang", &[LostResponse, Hang]),
         ("refused for a while", &[Refused, Refused, Refused]),
-        ("a conflict that was none, and a slow answer", &[Conflict, Slow(4)]),
+        ("a spurious conflict and a slow response", &[Conflict, Slow(4)]),
     ];
     for (name, faults) in rows {
         let cluster = Cluster::new().released();
@@ -244,13 +244,13 @@ async fn leader_survives_a_reboot_of_its_api_server() {
         leader.fault(faults);
         let led = cluster.watch(120, &[&leader, &other]).await;
         assert_eq!(led[1], None, "{name}");
-        assert_eq!(leader.guard(), Some(guard.clone()), "{name}: the same tenure");
+        assert_eq!(leader.guard(), Some(guard.clone()), "{name}: the same term");
         assert_eq!(guard.check(Duration::from_secs(10)), Ok(Term(5)), "{name}");
         let failures = faults.iter().filter(|fault| matches!(fault, Hang | LostResponse | Refused)).count();
         assert_eq!(
             *leader.store.failovers.lock().expect("lock") as usize,
             failures,
-            "{name}: each goes on to another server"
+            "{name}: each failure causes a failover"
         );
     }
 }
@@ -283,7 +283,7 @@ async fn partitioned_leader_stops_before_another_starts() {
     assert_eq!(other.guard().expect("leads").term(), Term(6));
     leader.store.cut.store(false, Ordering::SeqCst);
     let led = cluster.watch(120, &[&leader, &other]).await;
-    assert_eq!(led[0], None, "a process that lost does not stand again");
+    assert_eq!(led[0], None, "a process that lost the Lease does not rejoin");
     assert_eq!(leader.candidacy.abstain(true).await, Err(ElectionStopped));
 }
 
@@ -297,11 +297,11 @@ async fn a_stopped_process_wakes_up_without_a_valid_guard() {
     leader.stopped.store(true, Ordering::SeqCst);
     let led = cluster.watch(60, &[&leader, &other]).await;
     assert!(led[1].is_some(), "the other leads");
-    // Its task has not run yet: the guard knows by itself.
+    // The task has not run yet, so the guard must detect the expiry itself.
     assert!(matches!(&*leader.candidacy.leadership().borrow(), Leadership::Leading(_)));
     assert_eq!(guard.check(Duration::ZERO), Err(NotLeading::Expired { term: Term(5) }));
     leader.stopped.store(false, Ordering::SeqCst);
-    // A wish wakes the task, as the signal to go on does.
+    // A command wakes the task, as SIGCONT would.
     let _ = leader.candidacy.abstain(false).await;
     cluster.watch(5, &[&leader, &other]).await;
     assert!(matches!(&*leader.candidacy.leadership().borrow(), Leadership::Lost(_)));
@@ -326,7 +326,7 @@ async fn a_replica_that_abstains_hands_over() {
     let other = cluster.replica("b");
     cluster.watch(10, &[&leader, &other]).await;
 
-    leader.candidacy.abstain(true).await.expect("at work");
+    leader.candidacy.abstain(true).await.expect("the election is running");
     cluster.watch(30, &[&leader, &other]).await;
     assert!(guard.check(Duration::from_secs(5)).is_ok(), "it leads until its work has stopped");
     assert_eq!(leader.candidacy.release().await, Ok(Release::Confirmed));
@@ -334,7 +334,7 @@ async fn a_replica_that_abstains_hands_over() {
     let led = cluster.watch(200, &[&leader, &other]).await;
     assert!(led[0].is_none() && led[1].expect("the other leads") < 6.0, "{led:?}");
 
-    // The other goes away without a word: the Lease runs out, and the abstaining one takes it.
+    // The other replica crashes. Its Lease expires, and the abstaining replica acquires it.
     other.task.abort();
     cluster.watch(1, &[]).await;
     assert_eq!(*other.candidacy.leadership().borrow(), Leadership::Resigned, "its guard ended with its task");
@@ -359,7 +359,7 @@ async fn reports_an_unconfirmed_release() {
 async fn next_term_exceeds_the_known_term() {
     let cluster = Cluster::new();
     let leader = cluster.replica("a");
-    leader.candidacy.known_term(Term(41)).await.expect("at work");
+    leader.candidacy.known_term(Term(41)).await.expect("the election is running");
     cluster.watch(60, &[&leader]).await;
     assert_eq!(leader.guard().expect("leads").term(), Term(42));
 }
@@ -371,9 +371,9 @@ async fn wall_clock_can_only_shorten_a_guard() {
     let in_20 = now.saturating_add(SignedDuration::from_secs(20)).expect("a time");
     let rows = [
         ("both say 20 s", 0, true),
-        ("the machine was suspended: 15 s are left by the wall", 5, true),
-        ("it was suspended for longer than the tenure", 25, false),
-        ("the wall clock was set back: no more than before", -3_600, true),
+        ("suspended, with 15s left on the wall clock", 5, true),
+        ("suspended for longer than the Lease", 25, false),
+        ("the wall clock was set back", -3_600, true),
     ];
     for (name, skew, expected) in rows {
         let clock = env.clock.skewed(SignedDuration::from_secs(skew));

@@ -1,22 +1,22 @@
-//! The HTTP client of messages: built when the first one is sent, so that a missing CA bundle costs messages and not the
-//! service.
+//! The HTTP client for notifications. It is built on first use, so that a missing CA bundle affects only notifications
+//! and not the service.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use reqwest::{Client, redirect};
 
-/// How long one try may take.
+/// Timeout of one attempt.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 static CLIENT: OnceLock<Client> = OnceLock::new();
 
-/// The one client of all receivers, with connections of its own. A failure is not kept: the next try builds anew.
+/// Returns the client that all receivers share. A build failure is not cached, so the next attempt tries again.
 pub(super) fn client() -> Result<Client, String> {
     if let Some(client) = CLIENT.get() {
         return Ok(client.clone());
     }
-    // Without a provider reqwest panics. The program installs one at its start; a second one is refused, which is fine.
+    // reqwest panics without a provider. The binary installs one at startup, and installing it again is harmless.
     if rustls::crypto::CryptoProvider::get_default().is_none() {
         let _ = rustls::crypto::ring::default_provider().install_default();
     }
@@ -29,11 +29,11 @@ pub(super) fn client() -> Result<Client, String> {
         .build();
     match built {
         Ok(client) => Ok(CLIENT.get_or_init(|| client).clone()),
-        Err(error) => Err(format!("no HTTPS client: {}", causes(&error))),
+        Err(error) => Err(format!("cannot build the HTTPS client: {}", causes(&error))),
     }
 }
 
-/// An error and its causes. It may name the URL or a part of it: callers redact it.
+/// Formats an error and its causes. The text may contain parts of the URL, so callers must redact it.
 pub(crate) fn causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

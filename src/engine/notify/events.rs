@@ -1,5 +1,6 @@
-//! Events on their way: fire and forget, one at a time, with a bounded queue. Failing to tell one stops nothing; what
-//! matters is in the records, and people are told by their outboxes.
+//! Posts Kubernetes Events, one at a time, from a bounded queue.
+//!
+//! Posting is best effort and never blocks a run. The Maintenances hold the state, and their outboxes notify users.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,24 +14,24 @@ use crate::execute::{Calls, KubeCalls, WriteError};
 use crate::request::Requests;
 use crate::runtime::Env;
 
-/// Events that wait at most; what comes while so many wait is dropped and counted.
+/// Queue capacity. Further Events are dropped and counted.
 const QUEUE_CAPACITY: usize = 128;
 
-/// Posts Events. As an object, so that who posts none needs no type for it.
+/// Posts Events. It is used as a trait object, so that callers need no type parameter for it.
 pub trait EventSink: Send + Sync + 'static {
-    /// Posts one.
+    /// Posts one Event.
     ///
     /// # Errors
-    /// If it could not be posted; nobody tries again.
+    /// If the request failed. It is not retried.
     fn post_event<'a>(&'a self, note: &'a EventNote) -> BoxFuture<'a, Result<(), WriteError>>;
 }
 
-/// Posts Events through the port of requests, in the name of a pod.
+/// Posts Events to the API server on behalf of a pod.
 #[derive(Clone)]
 pub struct EventPoster<C = KubeCalls> {
-    /// The port.
+    /// The API client.
     pub requests: Requests<C>,
-    /// Name of our own pod.
+    /// Name of this replica's pod.
     pub instance: String,
 }
 
@@ -47,18 +48,18 @@ struct Counts {
     dropped: AtomicU64,
 }
 
-/// How many Events there were.
+/// Event counts by result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct EventCounts {
-    /// The API took them.
+    /// Accepted by the API server.
     pub posted: u64,
-    /// The API did not, or did not answer.
+    /// Rejected by the API server, or sent without a response.
     pub failed: u64,
-    /// The queue was full.
+    /// Dropped because the queue was full.
     pub dropped: u64,
 }
 
-/// Takes Events; a handle.
+/// A handle for queuing Events.
 #[derive(Debug, Clone)]
 pub struct Events {
     queue: Option<mpsc::Sender<EventNote>>,
@@ -66,7 +67,8 @@ pub struct Events {
 }
 
 impl Events {
-    /// Starts to post. The task ends when it is aborted or no handle is left: only a leader has one.
+    /// Starts the task that posts Events. It ends when it is aborted or all handles are dropped. Only the leader runs
+    /// it.
     pub fn start(env: &Env, poster: Arc<dyn EventSink>) -> (Self, JoinHandle<Option<()>>) {
         let (queue, mut waiting) = mpsc::channel::<EventNote>(QUEUE_CAPACITY);
         let counts = Arc::new(Counts::default());
@@ -77,7 +79,7 @@ impl Events {
                     Ok(()) => drop(task_counts.posted.fetch_add(1, Ordering::Relaxed)),
                     Err(error) => {
                         task_counts.failed.fetch_add(1, Ordering::Relaxed);
-                        tracing::warn!(event = note.reason, category = error.category(), %error, "could not post an Event");
+                        tracing::warn!(event = note.reason, category = error.category(), %error, "failed to post an Event");
                     }
                 }
             }
@@ -85,13 +87,13 @@ impl Events {
         (Self { queue: Some(queue), counts }, task)
     }
 
-    /// Tells nobody.
+    /// Returns a handle that discards all Events.
     #[must_use]
     pub fn disabled() -> Self {
         Self { queue: None, counts: Arc::default() }
     }
 
-    /// Hands an Event over, without waiting.
+    /// Queues an Event without waiting.
     pub fn offer(&self, note: EventNote) {
         let Some(queue) = &self.queue else { return };
         if let Err(error) = queue.try_send(note) {
@@ -100,7 +102,7 @@ impl Events {
         }
     }
 
-    /// How many there were so far.
+    /// Returns the counts so far.
     #[must_use]
     pub fn counts(&self) -> EventCounts {
         EventCounts {
@@ -142,7 +144,7 @@ mod tests {
         }
     }
 
-    /// Waits for each of its turns, so that a test says when it posts.
+    /// A sink that waits for a permit before each post, so that the test controls the timing.
     struct Slow(Arc<tokio::sync::Semaphore>);
 
     impl EventSink for Slow {
@@ -173,14 +175,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn accepts_existing_events_and_increments_series() {
-        // What the API says to a PATCH and to a POST, what must come of it, and how many requests that takes.
+        // Columns: name, Event count, PATCH status, POST status, expected success, expected number of requests.
         let rows = [
             ("the first", 1, 0, 201, true, 1),
-            ("told before", 1, 0, 409, true, 1),
+            ("already exists", 1, 0, 409, true, 1),
             ("refused", 1, 0, 403, false, 1),
-            ("counted up", 3, 200, 0, true, 1),
-            ("gone meanwhile", 3, 404, 201, true, 2),
-            ("counted up, refused", 3, 403, 0, false, 1),
+            ("incremented", 3, 200, 0, true, 1),
+            ("deleted in the meantime", 3, 404, 201, true, 2),
+            ("increment refused", 3, 403, 0, false, 1),
         ];
         for (name, count, patch, post, succeeds, requests) in rows {
             let (env, _owner) = env();

@@ -1,4 +1,4 @@
-//! `/metrics`: what the leader last saw of the matrix and of post-checks. A standby shows only that it is one.
+//! The `/metrics` endpoint: the leader's latest matrix and post-check results. A standby exports only its role.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -11,14 +11,14 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 
-/// Nodes up to which each cell has a series of its own.
+/// Maximum cluster size, in nodes, for which each path gets its own series.
 const MAX_LABELLED_NODES: usize = 50;
-/// A post-check without a verdict.
+/// The state label of a post-check that has no verdict yet.
 const RUNNING: &str = "running";
 
 type Labels = Vec<(&'static str, String)>;
 
-/// What was last seen. Series are made of it at each scrape, so none outlives its node or its leader.
+/// The latest observations. The series are rebuilt on each scrape, so none outlives its node or its leader.
 #[derive(Debug, Default)]
 pub struct Metrics(Mutex<MetricValues>);
 
@@ -26,7 +26,7 @@ pub struct Metrics(Mutex<MetricValues>);
 struct MetricValues {
     is_leader: bool,
     matrix: Option<Matrix>,
-    /// The state of the post-check, and whether sweeps have a report open.
+    /// The state of the post-check, and whether a sweep report is open.
     reports: Option<(&'static str, bool)>,
 }
 
@@ -38,32 +38,36 @@ impl Metrics {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A term begins or ends.
+    /// Records the start or end of a term and clears all other values.
     pub fn set_leader(&self, is_leader: bool) {
         *self.values() = MetricValues { is_leader, ..MetricValues::default() };
     }
 
-    /// All pairs were asked.
+    /// Records a full sweep.
     pub fn set_matrix(&self, matrix: &Matrix) {
         self.values().matrix = Some(matrix.clone());
     }
 
-    /// The reports were read.
+    /// Records the current reports.
     pub fn set_reports(&self, reports: &[MaintenanceReport]) {
         let verdict = open(reports, ReportKind::PostCheck).map_or(Some(Verdict::Clear), verdict_of);
         self.values().reports =
             Some((verdict.map_or(RUNNING, Verdict::as_str), open(reports, ReportKind::Sweep).is_some()));
     }
 
-    /// All series, as OpenMetrics text.
+    /// Renders all series as OpenMetrics text.
     pub fn text(&self) -> Result<String, std::fmt::Error> {
         let (values, mut registry) = (self.values(), Registry::with_prefix("maint"));
-        registry.register("leader", "Whether this replica leads", ConstGauge::new(i64::from(values.is_leader)));
+        registry.register("leader", "Whether this replica is the leader", ConstGauge::new(i64::from(values.is_leader)));
         if let Some((present, broken)) = values.reports {
             let states = Verdict::ALL.iter().map(|verdict| verdict.as_str()).chain([RUNNING]);
             let states = states.map(|state| (vec![("state", state.to_owned())], i64::from(state == present)));
-            registry.register("post_check_state", "State of the open post-check; clear if none is", family(states));
-            let help = "Whether a pair broke outside any run and has not healed";
+            registry.register(
+                "post_check_state",
+                "State of the open post-check, or clear if none is open",
+                family(states),
+            );
+            let help = "Whether a path broke outside a run and has not recovered";
             registry.register("matrix_broken", help, ConstGauge::new(i64::from(broken)));
         }
         if let Some(matrix) = &values.matrix {
@@ -76,19 +80,27 @@ impl Metrics {
 
 fn register_matrix(registry: &mut Registry, matrix: &Matrix) {
     let at = ConstGauge::new(matrix.swept_at.as_second());
-    registry.register("matrix_sweep_timestamp_seconds", "When the last sweep of all pairs began", at);
+    registry.register("matrix_sweep_timestamp_seconds", "Start time of the last full sweep", at);
     let counts = CellVerdict::ALL.iter().map(|verdict| {
         let count = matrix.cells.iter().map(|cell| i64::from(cell.verdict == *verdict)).sum();
         (vec![("verdict", verdict.to_string())], count)
     });
-    registry.register("matrix_cells", "Pairs of API server and node in that sweep", family(counts));
+    registry.register(
+        "matrix_cells",
+        "Number of paths from API server to kubelet in the last full sweep",
+        family(counts),
+    );
     if matrix.nodes.len() <= MAX_LABELLED_NODES {
         let cells = matrix.cells.iter().map(|cell| {
-            // The name of a server may be any key of the configuration.
+            // A server name from the configuration may contain any character.
             let labels = vec![("apiserver", cell.server.replace(['"', '\\', '\n'], "_")), ("node", cell.node.clone())];
             (labels, i64::from(cell.verdict == CellVerdict::Green))
         });
-        registry.register("matrix_cell_up", "Whether the API server reached the kubelet in that sweep", family(cells));
+        registry.register(
+            "matrix_cell_up",
+            "Whether the API server reached the kubelet in the last full sweep",
+            family(cells),
+        );
     }
 }
 

@@ -1,4 +1,4 @@
-//! One lane for each receiver: messages of all records one after the other, none waiting for another receiver.
+//! One delivery queue per receiver. Each queue sends notifications one at a time and never waits for another receiver.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -13,41 +13,41 @@ use tokio::sync::{mpsc, watch};
 use super::receiver::Notification;
 use crate::runtime::Env;
 
-/// Somebody who takes messages.
+/// Sends notifications to one receiver.
 pub trait NotificationSender: Send + Sync + 'static {
-    /// Its name in the configuration.
+    /// Returns the receiver's name in the configuration.
     fn name(&self) -> &str;
 
-    /// Tries once, within a limit of its own.
+    /// Makes one delivery attempt, with its own timeout.
     fn post(&self, notification: &Notification, now: Timestamp) -> impl Future<Output = Attempt> + Send;
 }
 
-/// How a try ended: for the writer of the record, who marks it with [`delivery::mark`].
+/// The result of a delivery attempt. The writer of the outbox records it with [`delivery::mark`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeliveryOutcome {
-    /// Name of the record.
+    /// Name of the object that owns the outbox.
     pub record: String,
     /// `OutboxEntry::id`
     pub entry: String,
     /// Name of the receiver.
     pub receiver: String,
-    /// How it ended.
+    /// The result of the attempt.
     pub attempt: Attempt,
-    /// When.
+    /// When the attempt ended.
     pub at: Timestamp,
 }
 
-/// Hands outboxes over. Dropping all handles ends the lanes.
+/// A handle for submitting outboxes. The queues stop when all handles are dropped.
 #[derive(Debug, Clone)]
 pub struct Delivery {
     outboxes: SharedOutboxes,
     changed: Arc<watch::Sender<()>>,
 }
 
-/// Between two messages to one receiver: Slack takes about one a second.
+/// Minimum interval between notifications to one receiver. Slack accepts about one per second.
 const SEND_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What is on the board of one record.
+/// The submitted outboxes, by object name.
 #[derive(Debug, Default)]
 struct OutboxMap(BTreeMap<String, SubmittedOutbox>);
 
@@ -66,7 +66,7 @@ impl SharedOutboxes {
     }
 }
 
-/// Begins to deliver. Results come through the channel; they are few, as each receiver has one try at a time.
+/// Starts delivery. The result channel can be unbounded because each receiver has one attempt at a time.
 pub fn start_delivery<P: NotificationSender>(
     env: &Env,
     receivers: Vec<P>,
@@ -88,8 +88,8 @@ pub fn start_delivery<P: NotificationSender>(
 }
 
 impl Delivery {
-    /// The outbox of a record as it was just written or read. Never waits. Results that were given back and are not in
-    /// it yet are not forgotten. To be called after every write, and once for each unfinished record by a new leader.
+    /// Submits an outbox without waiting. Results that the outbox does not show yet are preserved. Call this after
+    /// every write, and once per unfinished object when a new leader starts.
     pub fn offer(&self, record: &str, node: &str, mut outbox: Vec<OutboxEntry>) {
         self.outboxes.with(|records| {
             if let Some(submitted) = records.get(record) {
@@ -100,7 +100,7 @@ impl Delivery {
         self.changed.send_replace(());
     }
 
-    /// The record is gone, or has nothing more to tell.
+    /// Removes the outbox of an object that was deleted or has nothing left to send.
     pub fn forget(&self, record: &str) {
         self.outboxes.with(|records| records.remove(record));
     }
@@ -111,7 +111,7 @@ struct ReceiverQueue<P> {
     outboxes: SharedOutboxes,
     receiver: P,
     outcomes: mpsc::UnboundedSender<DeliveryOutcome>,
-    /// The receiver itself asked to be left alone.
+    /// The end of the pause that the receiver requested with `Retry-After`.
     not_before: Timestamp,
 }
 
@@ -129,7 +129,7 @@ impl<P: NotificationSender> ReceiverQueue<P> {
             let now = self.env.clock.now();
             match self.next_action(now) {
                 QueueAction::Send(notification) => {
-                    // A message on its way when all stops is sent again by the next leader: at least once.
+                    // If shutdown interrupts an attempt, the next leader sends the notification again.
                     let Some(attempt) = stopping.run_until_cancelled(self.receiver.post(&notification, now)).await
                     else {
                         return;
@@ -160,7 +160,7 @@ impl<P: NotificationSender> ReceiverQueue<P> {
         }
     }
 
-    /// The most pressing message of all records: critical ones first, then the oldest.
+    /// Selects the most urgent notification of all outboxes: critical ones first, then the oldest.
     fn next_action(&self, now: Timestamp) -> QueueAction {
         let name = self.receiver.name();
         self.outboxes.with(|records| {
@@ -176,7 +176,8 @@ impl<P: NotificationSender> ReceiverQueue<P> {
                     Next::Nothing => {}
                     Next::Send(index) => {
                         let Some(entry) = outbox.get(index) else { continue };
-                        // What waits behind it in its record counts: the order there is kept.
+                        // An outbox is sent in order, so a critical entry also raises the priority of the entries
+                        // before it.
                         let critical = outbox.iter().skip(index).any(|entry| entry.severity == "critical");
                         let key = (!critical, entry.created_at.as_str());
                         if best.as_ref().is_none_or(|(other, _)| key < *other) {
@@ -202,10 +203,12 @@ impl<P: NotificationSender> ReceiverQueue<P> {
             self.not_before = at.saturating_add(pause).unwrap_or(at);
         }
         match &attempt {
-            Attempt::Delivered => tracing::info!(receiver = name, record, "message delivered"),
-            Attempt::Retry { error, .. } => tracing::warn!(receiver = name, record, error, "message not delivered yet"),
-            Attempt::Refused { error } => tracing::error!(receiver = name, record, error, "message refused"),
-            Attempt::TooOld => tracing::error!(receiver = name, record, "message too old"),
+            Attempt::Delivered => tracing::info!(receiver = name, record, "notification delivered"),
+            Attempt::Retry { error, .. } => {
+                tracing::warn!(receiver = name, record, error, "notification failed, will retry")
+            }
+            Attempt::Refused { error } => tracing::error!(receiver = name, record, error, "notification rejected"),
+            Attempt::TooOld => tracing::error!(receiver = name, record, "notification expired"),
         }
         self.outboxes.with(|records| {
             let known = records
@@ -216,7 +219,7 @@ impl<P: NotificationSender> ReceiverQueue<P> {
             }
         });
         let (record, entry) = (record.to_owned(), entry.to_owned());
-        // Without a writer the record is not marked, and the next leader sends again: at least once.
+        // If the writer is gone, the result is not stored and the next leader sends the notification again.
         let _ = self.outcomes.send(DeliveryOutcome { record, entry, receiver: name, attempt, at });
     }
 }

@@ -1,4 +1,4 @@
-//! Receivers: Slack-compatible webhooks, and webhooks after Standard Webhooks 1.0.
+//! Receivers: Slack-compatible webhooks, and webhooks that follow Standard Webhooks 1.0.
 
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
@@ -14,18 +14,18 @@ use super::queues::NotificationSender;
 use super::secret;
 use super::signature::{sign, webhook_id};
 
-/// A message on its way.
+/// A notification to deliver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notification {
-    /// Name of the record that it comes from.
+    /// Name of the Maintenance or report that it belongs to.
     pub record: String,
-    /// Node that the record is about; empty for reports.
+    /// The node of the Maintenance; empty for reports.
     pub node: String,
-    /// The message.
+    /// The outbox entry.
     pub entry: OutboxEntry,
 }
 
-/// A receiver. It holds no secret, only where its secrets are.
+/// A configured receiver. It stores the location of its secrets, never their values.
 #[derive(Debug, Clone)]
 pub struct Receiver {
     name: String,
@@ -40,15 +40,15 @@ enum Kind {
     Webhook { secret: Option<SecretSource> },
 }
 
-/// Bytes of text that a message carries at most: Slack refuses much more, and Standard Webhooks wants small bodies.
+/// Maximum text size in bytes. Slack rejects much larger texts, and Standard Webhooks recommends small bodies.
 const TEXT_BYTES: usize = 12_000;
-/// Bytes of an answer that are looked at.
+/// Maximum number of response bytes to inspect.
 const RESPONSE_BYTES: usize = 256;
 
-/// The receivers of the settings.
+/// Builds the receivers from the settings.
 ///
 /// # Errors
-/// If one of them is not configured in full.
+/// If a receiver's configuration is incomplete.
 pub fn receivers(settings: &Notify) -> Result<Vec<Receiver>, NotifyError> {
     settings.check()?;
     let slack = settings.slack.iter().map(|slack| {
@@ -68,7 +68,8 @@ impl NotificationSender for Receiver {
         &self.name
     }
 
-    /// Sends once. Configuration that is wrong now may be right at the next try: only the receiver's own word is final.
+    /// Sends once. A configuration error is retried, because it may be fixed later. Only a rejection by the receiver is
+    /// final.
     async fn post(&self, notification: &Notification, now: Timestamp) -> Attempt {
         match self.try_post(notification, now).await {
             Ok(attempt) => attempt,
@@ -100,18 +101,18 @@ impl Receiver {
         let redact = |text: String| redacted(text, &url, key.as_ref());
         match request.send().await {
             Ok(response) => Ok(self.classify_response(response).await),
-            Err(error) if error.is_timeout() => Err("no answer within 10 s".to_owned()),
+            Err(error) if error.is_timeout() => Err("no response within 10s".to_owned()),
             Err(error) => Err(redact(causes(&error.without_url()))),
         }
     }
 
     fn target(&self, url: &SecretString) -> Result<Url, String> {
-        let target = Url::parse(url.expose_secret()).map_err(|_| "what should be the URL is none".to_owned())?;
+        let target = Url::parse(url.expose_secret()).map_err(|_| "invalid webhook URL".to_owned())?;
         match target.scheme() {
             "https" => Ok(target),
             "http" if self.allow_insecure => Ok(target),
-            "http" => Err("the URL is http, which allow_insecure does not allow".to_owned()),
-            _ => Err("the URL is neither https nor http".to_owned()),
+            "http" => Err("the URL uses http; use https or set allow_insecure".to_owned()),
+            _ => Err("the URL scheme must be https or http".to_owned()),
         }
     }
 
@@ -131,7 +132,7 @@ impl Receiver {
             Some(code) if code != "ok" => format!("status {}, {code}", status.as_u16()),
             _ => format!("status {}", status.as_u16()),
         };
-        // A proxy's page answers 200 too: Slack and those who speak like it say `ok`.
+        // A proxy's page can also return 200. Slack and compatible services respond with `ok`.
         let accepted =
             status.is_success() && (matches!(self.kind, Kind::Webhook { .. }) || code.as_deref() == Some("ok"));
         if accepted {
@@ -143,12 +144,12 @@ impl Receiver {
             return Attempt::Refused { error };
         }
         let error = if status.is_redirection() { format!("{error}: redirects are not followed") } else { error };
-        let error = if status.is_success() { format!("{error}, but the answer is not `ok`") } else { error };
+        let error = if status.is_success() { format!("{error}, but the response is not `ok`") } else { error };
         Attempt::Retry { retry_after_seconds, error }
     }
 }
 
-/// Slack's answer, if it is one of its plain words, such as `ok` or `channel_is_archived`.
+/// Returns Slack's response if it is a plain result code, such as `ok` or `channel_is_archived`.
 async fn slack_result_code(mut response: Response) -> Option<String> {
     let mut text = Vec::new();
     while let Ok(Some(chunk)) = response.chunk().await {
@@ -163,7 +164,8 @@ async fn slack_result_code(mut response: Response) -> Option<String> {
     plain.then_some(text)
 }
 
-/// The text, with what Slack would read as commands made harmless: text from the cluster must not call `<!channel>`.
+/// Builds the Slack body. The text is escaped, so that text from the cluster cannot trigger mentions such as
+/// `<!channel>`.
 fn slack_body(notification: &Notification) -> String {
     let escaped = notification.entry.text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let mark = match notification.entry.severity.as_str() {
@@ -199,7 +201,7 @@ fn truncate(text: &str) -> String {
     format!("{}...", &text[..end])
 }
 
-/// The text of an error without URL, its parts and the key.
+/// Removes the URL, its parts and the signing key from an error message.
 #[must_use]
 pub fn redacted(text: String, url: &SecretString, key: Option<&SecretString>) -> String {
     let mut hidden = vec![url.expose_secret().to_owned()];

@@ -1,10 +1,10 @@
-//! Secrets from files and the environment. They are read anew at each use, so that a rotated one counts at once, and no
-//! error and no `Debug` ever shows one.
+//! Reads secrets from files and environment variables. They are read on each use, so a rotation takes effect
+//! immediately. Errors and `Debug` output never contain a secret.
 
 use maint_core::config::SecretSource;
 use secrecy::{ExposeSecret, SecretString};
 
-/// A secret that cannot be had. The text names where it should be, never what is there.
+/// A secret could not be read. The message names its location, never its value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SecretError {
     /// The file cannot be read.
@@ -15,15 +15,15 @@ pub enum SecretError {
         /// The kind of the error.
         why: String,
     },
-    /// The variable is not set, or is no text.
+    /// The variable is not set or is not valid Unicode.
     #[error("environment variable {0} is not set")]
     Environment(String),
-    /// Nothing but blanks.
+    /// The secret contains only whitespace.
     #[error("{0} is empty")]
     Empty(String),
 }
 
-/// Reads a secret; blanks and line ends around it do not count.
+/// Reads a secret and trims the surrounding whitespace.
 pub(super) async fn read(source: &SecretSource) -> Result<SecretString, SecretError> {
     let (place, text) = match source {
         SecretSource::File(path) => {

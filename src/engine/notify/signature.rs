@@ -1,13 +1,13 @@
-//! Signatures after Standard Webhooks 1.0: `v1,` and the base64 of HMAC-SHA256 over `id.timestamp.body`.
+//! Signatures as defined by Standard Webhooks 1.0: `v1,` followed by the base64 HMAC-SHA256 of `id.timestamp.body`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use secrecy::{ExposeSecret, SecretString};
 
-/// The signing secret is not one.
+/// The signing secret is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the signing secret is not `whsec_` and the base64 of 24 to 64 bytes")]
+#[error("invalid signing secret: expected `whsec_` followed by 24 to 64 bytes in base64")]
 pub struct SigningKeyError;
 
 /// The value of `webhook-signature`.
@@ -23,8 +23,8 @@ pub(super) fn sign(secret: &SecretString, id: &str, timestamp: i64, body: &[u8])
     Ok(format!("v1,{}", STANDARD.encode(context.sign())))
 }
 
-/// A `webhook-id`: the entry's stable id, without the dots that separate what is signed, and with nothing that has no
-/// place in a header.
+/// Derives the `webhook-id` from the entry's stable ID. It replaces dots, which separate the signed parts, and
+/// characters that are invalid in a header.
 pub(super) fn webhook_id(id: &str) -> String {
     id.chars()
         .map(|notification| if notification.is_ascii_graphic() && notification != '.' { notification } else { '-' })

@@ -1,4 +1,4 @@
-//! Receivers against a server on the loopback, lanes in virtual time.
+//! Tests receivers against a loopback server, and delivery queues in virtual time.
 
 use std::collections::VecDeque;
 use std::io::Write;
@@ -19,14 +19,14 @@ use tempfile::NamedTempFile;
 use super::*;
 use crate::runtime::{Clock, Env};
 
-/// In every secret of these tests: it must show nowhere.
+/// A marker contained in every test secret. It must not appear in any output.
 const TAINT: &str = "T41nt";
 const KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 type Headers = &'static [(&'static str, &'static str)];
 type RequestLog = Arc<Mutex<Vec<(Uri, HeaderMap, Bytes)>>>;
 
-/// A server that answers all requests alike. Gives its address and what it saw.
+/// Starts a server that gives the same response to all requests. Returns its address and its request log.
 async fn server(status: u16, headers: Headers, body: &'static str) -> (String, RequestLog) {
     let seen = RequestLog::default();
     let answer = move |State(seen): State<RequestLog>, uri: Uri, given: HeaderMap, sent: Bytes| async move {
@@ -110,14 +110,14 @@ fn refused(error: &str) -> Attempt {
 async fn classifies_slack_responses() {
     let after: &[(&str, &str)] = &[("retry-after", "30")];
     let rows: [(&str, u16, Headers, &str, Attempt); 10] = [
-        ("taken", 200, &[], "ok", Attempt::Delivered),
-        ("a proxy's page", 200, &[], "<html>log in</html>", later(None, "status 200, but the answer is not `ok`")),
+        ("accepted", 200, &[], "ok", Attempt::Delivered),
+        ("a proxy's page", 200, &[], "<html>log in</html>", later(None, "status 200, but the response is not `ok`")),
         ("bad payload", 400, &[], "invalid_payload", refused("status 400, invalid_payload")),
         ("no such webhook", 404, &[], "no_service", refused("status 404, no_service")),
         ("archived", 410, &[], "channel_is_archived", refused("status 410, channel_is_archived")),
-        ("not in Slack's words", 403, &[], "https://secret/T41nt", refused("status 403")),
+        ("not a Slack result code", 403, &[], "https://secret/T41nt", refused("status 403")),
         ("too many", 429, after, "", later(Some(30), "status 429")),
-        ("too many, and no time", 429, &[], "rate_limited", later(None, "status 429, rate_limited")),
+        ("too many, without Retry-After", 429, &[], "rate_limited", later(None, "status 429, rate_limited")),
         ("down", 503, &[], "", later(None, "status 503")),
         (
             "redirect",
@@ -174,8 +174,8 @@ async fn webhook_is_signed_per_standard_webhooks() {
         },
     });
     assert_eq!(serde_json::from_slice::<Value>(body).expect("JSON"), expected);
-    assert_eq!(seen[1].1["webhook-id"], headers["webhook-id"], "the same at every try");
-    assert_eq!(seen[1].1["webhook-timestamp"], "1796000402", "that of the try");
+    assert_eq!(seen[1].1["webhook-id"], headers["webhook-id"], "the same for every attempt");
+    assert_eq!(seen[1].1["webhook-timestamp"], "1796000402", "the time of the attempt");
     assert!(!seen[1].1.contains_key("webhook-signature"));
 }
 
@@ -204,13 +204,13 @@ async fn secrets_never_appear_in_output() {
     let key = file(&format!("whsec_{TAINT}"));
     let rows = [
         ("refused", format!("http://{refuses}/{TAINT}?k={TAINT}"), None, "status 403"),
-        ("nobody listens", format!("http://u:{TAINT}@{closed_port}/{TAINT}"), None, "error sending request"),
+        ("nothing listens", format!("http://u:{TAINT}@{closed_port}/{TAINT}"), None, "error sending request"),
         ("no such host", format!("https://{TAINT}.invalid/{TAINT}"), None, "error sending request"),
-        ("no URL", format!("{TAINT} and more"), None, "what should be the URL is none"),
-        ("another scheme", format!("ftp://h/{TAINT}"), None, "the URL is neither https nor http"),
+        ("no URL", format!("{TAINT} and more"), None, "invalid webhook URL"),
+        ("another scheme", format!("ftp://h/{TAINT}"), None, "the URL scheme must be https or http"),
         ("no TLS there", format!("https://{refuses}/{TAINT}"), None, "error sending request"),
         ("empty", " \n".to_owned(), None, "is empty"),
-        ("a bad key", format!("http://{refuses}/{TAINT}"), Some(&key), "the signing secret is not `whsec_`"),
+        ("a bad key", format!("http://{refuses}/{TAINT}"), Some(&key), "invalid signing secret: expected `whsec_`"),
     ];
     for (name, url, secret, expected) in rows {
         let url = file(&url);
@@ -242,17 +242,17 @@ async fn http_requires_allow_insecure() {
     let url = file("http://127.0.0.1:1/x");
     let slack = vec![SlackReceiver { name: "team".to_owned(), url_file: path(&url), ..SlackReceiver::default() }];
     let receiver = receivers(&Notify { slack, ..Notify::default() }).expect("good").remove(0);
-    let expected = later(None, "the URL is http, which allow_insecure does not allow");
+    let expected = later(None, "the URL uses http; use https or set allow_insecure");
     assert_eq!(receiver.post(&sample_notification(), now()).await, expected);
 }
 
-/// A receiver that answers from a list, then takes all; notes when it got what.
+/// A receiver that returns scripted results and then accepts everything. It records what it received and when.
 #[derive(Clone)]
 struct Fake {
     name: &'static str,
     clock: Clock,
     answers: Arc<Mutex<VecDeque<Attempt>>>,
-    /// Seconds that each answer takes.
+    /// The duration of each attempt in seconds.
     slow: u64,
     got: Arc<Mutex<Vec<String>>>,
 }
@@ -295,7 +295,7 @@ async fn failing_receiver_does_not_delay_others() {
     assert_eq!(failing.got(), ["0 r/1", "5 r/1", "35 r/1", "36 r/2"], "in order, after 5 and 30 s, then given up");
     assert_eq!(hanging.got(), ["0 r/1", "15 r/1", "26 r/2"]);
 
-    // The record's writer marks what it hears; then nothing is left.
+    // After the writer records the results, nothing is pending.
     let mut outbox = vec![entry("1", "info", "one"), entry("2", "info", "two")];
     while let Ok(outcome) = results.try_recv() {
         let marked = outbox.iter_mut().find(|entry| entry.id == outcome.entry).expect("known");
@@ -316,11 +316,11 @@ async fn stale_outbox_is_not_sent_twice() {
     let outbox = vec![entry("1", "info", "one")];
     delivery.offer("r", "worker2", outbox.clone());
     env.clock.sleep(Duration::from_secs(2)).await;
-    // Read again before the result was written, with one message more.
+    // The outbox is read again, with one more entry, before the result was written.
     delivery.offer("r", "worker2", [outbox.clone(), vec![entry("2", "info", "two")]].concat());
     env.clock.sleep(Duration::from_secs(2)).await;
     assert_eq!(good.got(), ["0 r/1", "2 r/2"]);
-    // The next leader knows only what was written: once more rather than never.
+    // The next leader knows only what was written, so it sends the notification again.
     delivery.forget("r");
     delivery.offer("r", "worker2", outbox);
     env.clock.sleep(Duration::from_secs(2)).await;
@@ -352,6 +352,6 @@ async fn queues_stop_on_shutdown() {
     env.clock.sleep(Duration::from_secs(1)).await;
     drop(delivery);
     env.clock.sleep(Duration::from_secs(1)).await;
-    assert_eq!(env.tasks.count(), 0, "nobody can offer anything any more");
+    assert_eq!(env.tasks.count(), 0, "the queues stop when the last handle is dropped");
     drop(owner);
 }

@@ -1,4 +1,4 @@
-//! Pods of DaemonSets that only those tell of (kured's, network agents'): the DaemonSets are read before.
+//! Lists the pods of kured and of network agents. Their selectors come from DaemonSets, which must be read first.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::list::{self, Selected};
 use crate::ports::Reader;
 use crate::runtime::Clock;
 
-/// Lists them with the selectors of their DaemonSets.
+/// Lists the pods that match the selectors of their DaemonSets.
 pub(super) async fn read<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
@@ -22,7 +22,7 @@ pub(super) async fn read<S: Source>(
     };
     let mut listed = list::read_selected(reader, clock, spec, &selected).await;
     if let Observation::Known { value, .. } = &mut listed {
-        // Two selectors may find the same pod.
+        // Two selectors may match the same pod.
         let mut seen = BTreeSet::new();
         value.retain(|item: &Item<S>| match item {
             Item::Good(pod) => seen.insert((metadata(pod).namespace.clone(), metadata(pod).name.clone())),

@@ -1,4 +1,4 @@
-//! The alerts that fire, asked of an Alertmanager or a Prometheus outside the API.
+//! Reads the firing alerts from Alertmanager or Prometheus.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use maint_core::facts::{Alert, FailureKind, Listed, Observation};
 use crate::client::Fetch;
 use crate::runtime::Clock;
 
-/// How long the answer may take, in seconds.
+/// Timeout of the query.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Asks who is configured; without anybody nothing is asked.
+/// Queries the configured server, if there is one.
 pub(super) async fn read(fetch: &impl Fetch, clock: &Clock, settings: &Settings) -> Listed<Alert> {
     let Some((server, url)) = settings.alerts.endpoint() else { return Observation::NotAsked };
     let at = clock.now();
     let failed = |kind, why: String| {
-        let detail = format!("{server} could not be asked: {why}");
+        let detail = format!("cannot query {server}: {why}");
         Observation::Failed { kind, detail, at }
     };
     match clock.timeout(LIMIT, fetch.get(&url)).await {
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
     use crate::testing::env;
 
-    /// Answers always the same, or never, and notes what was asked.
+    /// A fake server that always gives the same response, or hangs. It records the requested URLs.
     struct Script(Option<Result<(u16, Vec<u8>), String>>, Mutex<Vec<String>>);
 
     impl Fetch for Script {
@@ -56,7 +56,7 @@ mod tests {
         let in_a = "http://a:9093/api/v2/alerts?active=true&silenced=false&inhibited=false";
         let in_p = "http://p:9090/api/v1/query?query=ALERTS%7Balertstate%3D%22firing%22%7D";
         let rows = [
-            ("nobody", Alerts::default(), list(), vec![], "not asked"),
+            ("not configured", Alerts::default(), list(), vec![], "not asked"),
             ("Alertmanager", alertmanager.clone(), list(), vec![in_a], "known 1"),
             ("Prometheus", prometheus, Some(Ok((503, b"{}".to_vec()))), vec![in_p], "server"),
             ("refuses", alertmanager.clone(), Some(Err("refused".to_owned())), vec![in_a], "transport"),

@@ -1,4 +1,4 @@
-//! Asks each expected API server whether it is ready, at its own address.
+//! Checks the readiness of each expected API server at its own address.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use crate::client::{ClientError, FALLBACK_SERVER_NAME, get};
 use crate::ports::{ProbeReply, ProbeRequest, Probes, Servers};
 use crate::runtime::Clock;
 
-/// Limit of the question.
+/// Timeout of the readiness check.
 pub(crate) const READYZ_LIMIT: Duration = Duration::from_secs(5);
-/// Length of a verbose answer that is read, in bytes: some 60 checks.
+/// Maximum size of the verbose response in bytes, enough for about 60 checks.
 const READYZ_BYTES: usize = 16 * 1024;
 
-/// An API server that was asked, and the client that reaches it.
+/// A checked API server and its client.
 #[derive(Clone)]
 pub struct ServerClient<C = kube::Client> {
-    /// What it said.
+    /// The result of the check.
     pub server: ApiServer,
-    /// The client; none where there is no address, or it cannot be used.
+    /// The client; `None` if the address is missing or unusable.
     pub client: Option<C>,
 }
 
@@ -31,7 +31,7 @@ impl<C> std::fmt::Debug for ServerClient<C> {
     }
 }
 
-/// Asks all of them at once. The order stays.
+/// Checks all servers concurrently and returns the results in the same order.
 pub async fn check_servers<S: Servers>(
     servers: &S,
     clock: &Clock,
@@ -40,7 +40,7 @@ pub async fn check_servers<S: Servers>(
     join_all(expected.into_iter().map(|expected| check_server(servers, clock, expected))).await
 }
 
-/// Asks a server again through its client, where it has one.
+/// Checks a server again, if it has a client.
 pub(crate) async fn recheck_server<C: Probes>(clock: &Clock, checked: &ServerClient<C>) -> Readiness {
     match &checked.client {
         Some(client) => classify::readiness(&client.probe(clock, ProbeRequest::Readyz).await.answer),
@@ -52,7 +52,7 @@ async fn check_server<S: Servers>(servers: &S, clock: &Clock, expected: Expected
     let ExpectedServer { name, node, address, origin } = expected;
     let (readiness, client) = match (&address, &origin) {
         (_, Origin::MalformedNode { problem }) => {
-            let detail = format!("whether it runs an API server is not known: {problem}");
+            let detail = format!("cannot determine whether it runs an API server: {problem}");
             (Readiness::Unknown { detail }, None)
         }
         (None, _) => (Readiness::Unknown { detail: "its Node has no InternalIP".to_owned() }, None),
@@ -61,7 +61,8 @@ async fn check_server<S: Servers>(servers: &S, clock: &Clock, expected: Expected
     let readiness = match (readiness, origin) {
         (Readiness::Unreachable { detail }, Origin::KnownGood) => Readiness::Unreachable {
             detail: format!(
-                "{detail}; it was good before (ConfigMap maint-state): if it is gone for good, remove it there"
+                "{detail}; it was healthy before; if it was removed permanently, delete it from ConfigMap \
+                 maint-state"
             ),
         },
         (readiness, _) => readiness,
@@ -69,8 +70,8 @@ async fn check_server<S: Servers>(servers: &S, clock: &Clock, expected: Expected
     ServerClient { server: ApiServer { name, node, address: address.unwrap_or_default(), readiness }, client }
 }
 
-/// Asks at the address; where the certificate is good but does not name the address, once more for the name that
-/// every API server's certificate has. Verification is never switched off.
+/// Checks the server at `address`. If its certificate is trusted but lacks the address, retries with
+/// [`FALLBACK_SERVER_NAME`]. Verification is never disabled.
 async fn check_address<S: Servers>(servers: &S, clock: &Clock, address: &str) -> (Readiness, Option<S::Client>) {
     let first = match servers.client(address, None) {
         Ok(client) => client,
@@ -86,7 +87,7 @@ async fn check_address<S: Servers>(servers: &S, clock: &Clock, address: &str) ->
     };
     let named = second.probe(clock, ProbeRequest::Readyz).await.answer;
     match named {
-        // The first error tells more: it names the certificate's names.
+        // The first error is more useful, because it lists the names in the certificate.
         ProbeResult::Tls { .. } => (classify::readiness(&answer), Some(first)),
         named => (classify::readiness(&named), Some(second)),
     }
@@ -96,7 +97,7 @@ fn no_client(error: &ClientError) -> Readiness {
     Readiness::Unknown { detail: format!("{error}; {}", error.remedy()) }
 }
 
-/// Asks an API server whether it is ready.
+/// Queries the `/readyz` endpoint of an API server.
 pub(crate) async fn readyz(client: &kube::Client, clock: &Clock) -> ProbeReply {
     get(client, clock, "/readyz?verbose", &[], READYZ_LIMIT, READYZ_BYTES).await.into()
 }

@@ -1,4 +1,4 @@
-//! Asks what custom gates want to know: one request each, all at once, each within its own time.
+//! Runs the queries of custom gates concurrently, with one request and one timeout each.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use crate::ports::{PageRequest, Reader, Servers, Wanted};
 
 type Failure = (FailureKind, String);
 
-/// The questions of these gates, each with its gate and its node: the target, or each node of a small cluster.
+/// Returns each gate's queries with their node. A node-specific gate is queried for the target, or for every node of a
+/// small cluster.
 pub fn queries<'a>(
     gates: &[&'a CustomGate],
     target: Option<&str>,
@@ -36,7 +37,7 @@ pub fn queries<'a>(
 }
 
 impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
-    /// The answers of the gates that are wanted; without any nothing is asked.
+    /// Runs the queries of the requested custom gates.
     pub(super) async fn custom(&self, wanted: &Wanted) -> CustomResults {
         let gates = custom::gates_for(&self.settings, &wanted.sources);
         let mut nodes = Observation::NotAsked;
@@ -82,7 +83,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         got.map_err(|elapsed| (FailureKind::Timeout, elapsed.to_string()))?.map_err(|why| (FailureKind::Transport, why))
     }
 
-    /// One page, which must be all; none where the cluster does not have the kind.
+    /// Lists the objects, which must fit on one page. Returns `None` if the cluster does not have the kind.
     async fn objects(&self, gate_query: &Cel, limit: Duration) -> Result<Option<Vec<Item<AnyObject>>>, Failure> {
         let labels = (!gate_query.labels.is_empty()).then(|| gate_query.labels.to_string());
         let name = gate_query.name.as_ref().map(|name| format!("metadata.name={name}"));
@@ -92,7 +93,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             label_selector: labels.as_deref(),
             field_selector: name.as_deref(),
             continue_token: None,
-            // One more, since a full page has a token although nothing that is selected follows.
+            // Request one extra item, because a full page has a continue token even if no selected item follows.
             limit: u32::try_from(MAX_ITEMS + 1).unwrap_or(u32::MAX),
         };
         let failed = |kind, why: String| Err((kind, format!("listing {}: {why}", gate_query.selection())));

@@ -1,52 +1,52 @@
-//! Which API servers there should be. Pure.
+//! Determines which API servers should exist. This module is pure.
 //!
-//! The `kubernetes` EndpointSlice is no answer to that: a stopped server vanishes from it at once, a killed one stays
-//! for fifteen seconds. Node labels, the settings and the last known good set are; the slice only adds.
+//! The list comes from node labels, the settings and the last known good set. The `kubernetes` EndpointSlice can only
+//! add to it, because a stopped server leaves the slice immediately and a killed one stays for 15 seconds.
 
 use maint_core::api::names;
 use maint_core::config::Settings;
 use maint_core::facts::{ConfigMap, Facts, FailureKind, Item, Node, Observation};
 use maint_core::state::parse_api_servers;
 
-/// An API server that should be there.
+/// An API server that should exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExpectedServer {
-    /// The node's name where it is known, else its name in the settings, else the address.
+    /// The node name if known, otherwise the name in the settings, otherwise the address.
     pub name: String,
     /// The node it runs on, if known.
     pub node: Option<String>,
-    /// `host:port`; none where that could not be found out.
+    /// The address as `host:port`; `None` if unknown.
     pub address: Option<String>,
-    /// Where it is known from.
+    /// The source that lists this server.
     pub origin: Origin,
 }
 
-/// Where an expected API server is known from, most telling first.
+/// The source of an expected API server, in order of precedence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
     /// `[control_plane] api_servers` of the settings.
     Settings,
     /// The control-plane label of its node.
     Label,
-    /// The set that was good the last time, in ConfigMap `maint-state`.
+    /// The last known good set in the ConfigMap `maint-state`.
     KnownGood,
     /// The EndpointSlice of Service `kubernetes`.
     EndpointSlice,
-    /// A Node that cannot be understood: whether it runs an API server is not known.
+    /// A malformed Node, which may run an API server.
     MalformedNode {
         /// What is wrong with it.
         problem: String,
     },
 }
 
-/// The expected API servers, by name, or why they are not known.
+/// Returns the expected API servers, sorted by name.
 ///
 /// # Errors
-/// If nodes or the last known good set could not be read, or nothing but the EndpointSlice names a server.
+/// If the nodes or the last known good set could not be read, or if only the EndpointSlice lists a server.
 pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer>, (FailureKind, String)> {
     let nodes = match &facts.nodes {
         Observation::Known { value, .. } => value,
-        Observation::Failed { kind, detail, .. } => return Err((*kind, format!("nodes could not be read: {detail}"))),
+        Observation::Failed { kind, detail, .. } => return Err((*kind, format!("cannot read nodes: {detail}"))),
         Observation::Absent { .. } | Observation::NotAsked => {
             return Err((FailureKind::Server, "nodes were not read".to_owned()));
         }
@@ -59,9 +59,8 @@ pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer
         return Err((
             FailureKind::Partial,
             format!(
-                "no node carries the label {}, and [control_plane] api_servers names none: which API servers there \
-                 should be is not known; of a managed control plane name its single address there, and its port in \
-                 api_server_port",
+                "cannot determine the API servers: no node has the label {}, and [control_plane] api_servers is \
+                 empty; for a managed control plane, set its address there and its port in api_server_port",
                 names::LABEL_CONTROL_PLANE
             ),
         ));
@@ -72,7 +71,7 @@ pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer
     Ok(servers)
 }
 
-/// The columns of the matrix: every node, also those that cannot be understood, as far as they have a name.
+/// Returns the columns of the matrix: all nodes that have a name, including malformed ones.
 pub(super) fn node_names(facts: &Facts) -> Vec<String> {
     let mut found: Vec<String> = facts
         .nodes
@@ -112,7 +111,7 @@ impl ServerSet<'_> {
         if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") }
     }
 
-    /// The node that has this address, in brackets and with a port or without.
+    /// Returns the node that has this address. Brackets and a port are optional.
     fn node_of(&self, address: &str) -> Option<String> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']');
@@ -160,7 +159,7 @@ impl ServerSet<'_> {
         let items = match config_maps {
             Observation::Known { value, .. } => value,
             Observation::Failed { kind, detail, .. } => {
-                return Err((*kind, format!("the last known good API servers could not be read: {detail}")));
+                return Err((*kind, format!("cannot read the last known good API servers: {detail}")));
             }
             Observation::Absent { .. } | Observation::NotAsked => return Ok(()),
         };
@@ -176,7 +175,7 @@ impl ServerSet<'_> {
             };
             let Some(text) = map.data.get(names::STATE_API_SERVERS_KEY) else { continue };
             let known = parse_api_servers(text).map_err(|error| {
-                (FailureKind::Partial, format!("{at}: data.{} cannot be read: {error}", names::STATE_API_SERVERS_KEY))
+                (FailureKind::Partial, format!("{at}: cannot read data.{}: {error}", names::STATE_API_SERVERS_KEY))
             })?;
             for (name, address) in known {
                 if !self.has(&name, &address) {
@@ -199,7 +198,7 @@ impl ServerSet<'_> {
         for ip in addresses {
             let node = self.node_of(&ip);
             let address = self.at_port(&ip);
-            // A node with two families is asked at one address; its other one is no further server.
+            // A dual-stack node is checked at one address. Its second address is not another server.
             let name = node.clone().unwrap_or_else(|| address.clone());
             if !self.has(&name, &address) {
                 self.servers.push(ExpectedServer { name, node, address: Some(address), origin: Origin::EndpointSlice });

@@ -1,4 +1,4 @@
-//! One source: all its namespaces, all their pages, decoded object by object.
+//! Lists one source across its namespaces and pages, and decodes each object separately.
 
 use std::time::Duration;
 
@@ -10,33 +10,33 @@ use maint_core::facts::{FailureKind, Item, Listed, Namespaces, Observation, Sour
 use crate::ports::{PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
-/// Objects a page.
+/// Number of objects per page.
 const PAGE_LIMIT: u32 = 500;
-/// Pages of one namespace at most: a server that never ends its list must not hold us.
+/// Maximum number of pages per namespace, in case a server never ends its list.
 const MAX_PAGES: usize = 1_000;
-/// Limit of one source with all its pages, in seconds.
+/// Timeout for all pages of one source, in seconds.
 const SOURCE_SECONDS: u64 = 60;
-/// How often a list whose continue token expired is begun again.
+/// How often a list is restarted after its continue token expires.
 const MAX_RESTARTS: usize = 1;
-/// How often a list is asked for again whose storage is starting, and after how long: the server's own `Retry-After`.
+/// How often to retry a list while the storage is initializing. The delay below matches the server's `Retry-After`.
 const MAX_WAITS: usize = 3;
 const WAIT: Duration = Duration::from_secs(1);
 
-/// The node that a reading is about.
+/// The node that a read is restricted to.
 #[derive(Clone, Copy, Default)]
 pub(super) struct NodeFilter<'a> {
-    /// The node whose objects are wanted where a row asks for one.
+    /// The target node, for sources that list the objects of one node.
     pub(super) target: Option<&'a str>,
-    /// Of nodes only this one is read.
+    /// Whether to read only the target's Node instead of all Nodes.
     pub(super) this_node_only: bool,
 }
 
-/// One source to be read.
+/// A source to list.
 #[derive(Clone, Copy)]
 pub(super) struct ListRequest<'a> {
-    /// Its row of the table.
+    /// The specification of the source.
     pub(super) spec: &'a SourceSpec,
-    /// The node.
+    /// The node filter.
     pub(super) filter: NodeFilter<'a>,
 }
 
@@ -59,10 +59,10 @@ pub(super) async fn read<S: Source>(
     }
 }
 
-/// One namespace and the labels of what is wanted there; each is empty for all.
+/// A namespace and a label selector. An empty string matches everything.
 pub(super) type Selected = (String, String);
 
-/// Reads a source in these namespaces with these selectors only. What two of them find is one object.
+/// Reads a source with only these namespaces and selectors.
 pub(super) async fn read_selected<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
@@ -94,7 +94,7 @@ pub(super) async fn read_selected<S: Source>(
     }
 }
 
-/// What narrows a list.
+/// The selectors of a list request.
 #[derive(Debug, Clone, Copy, Default)]
 struct Selectors<'a> {
     labels: Option<&'a str>,
@@ -104,9 +104,9 @@ struct Selectors<'a> {
 /// Why a list is incomplete.
 struct Failure {
     error: ReadError,
-    /// Where it happened, for people.
+    /// The operation that failed, for the error message.
     place: String,
-    /// Objects that were read before.
+    /// The number of objects read before the failure.
     read_before: Option<usize>,
 }
 
@@ -117,7 +117,8 @@ impl Failure {
             (None, None) => Observation::Absent { at },
             (kind, Some(count)) => {
                 let kind_text = kind.map_or("absent", FailureKind::as_str);
-                let detail = format!("{place}: {kind_text} after {count} objects: {error}");
+                let read = maint_core::text::count(count, "object");
+                let detail = format!("{place}: {kind_text} after {read}: {error}");
                 Observation::Failed { kind: FailureKind::Partial, detail, at }
             }
             (Some(kind), None) => Observation::Failed { kind, detail: format!("{place}: {error}"), at },
@@ -125,11 +126,11 @@ impl Failure {
     }
 }
 
-/// The namespaces to list; one `None` lists cluster-wide.
+/// Returns the namespaces to list. A single `None` means the entire cluster.
 fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a str>> {
     let mut names: Vec<Option<&'a str>> = match spec.namespaces {
         Namespaces::All | Namespaces::OnTarget | Namespaces::Unscheduled => vec![None],
-        // Only their DaemonSets tell; see `read_selected`.
+        // These namespaces come from DaemonSets. See `read_selected`.
         Namespaces::OfKured | Namespaces::OfNetworkAgents => vec![],
         Namespaces::Actions => {
             vec![Some(&settings.action.pod.namespace), Some(&settings.kured.sentinel.namespace)]
@@ -140,7 +141,7 @@ fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a s
         Namespaces::Longhorn => vec![Some(&settings.longhorn.namespace)],
         Namespaces::Own => vec![Some(&settings.namespace)],
     };
-    // Two settings may name the same namespace; each object is wanted once.
+    // Two settings may name the same namespace. List it only once.
     let mut seen = Vec::new();
     names.retain(|name| {
         let new = !seen.contains(name);
@@ -179,7 +180,7 @@ async fn all_namespaces<S: Source>(
             Failure {
                 error,
                 place,
-                // The second namespace failing is partial even if the first was empty.
+                // A failure in a later namespace is partial even if the earlier ones were empty.
                 read_before: (pages > 0 || index > 0).then_some(items.len().max(before)),
             }
         })?;
@@ -187,7 +188,7 @@ async fn all_namespaces<S: Source>(
     Ok(items)
 }
 
-/// Appends the objects of one namespace. The error comes with the number of pages that were read before.
+/// Appends the objects of one namespace. An error includes the number of pages already read.
 async fn one_namespace<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
@@ -208,7 +209,7 @@ async fn one_namespace<S: Source>(
             PageRequest { spec, namespace, label_selector, field_selector, continue_token, limit: PAGE_LIMIT };
         let page = match reader.list_page::<S>(&request).await {
             Ok(page) => page,
-            // What was read is of an older state: begin again, but not for ever.
+            // The pages so far belong to an older state. Restart, a limited number of times.
             Err(ReadError::Expired(_)) if token.is_some() && restarts < MAX_RESTARTS => {
                 restarts += 1;
                 token = None;
@@ -227,7 +228,8 @@ async fn one_namespace<S: Source>(
         match page.continue_token {
             None => return Ok(()),
             Some(next) if token.as_ref() == Some(&next) || pages >= MAX_PAGES => {
-                return Err((ReadError::Server(format!("the list does not end after {pages} pages")), pages));
+                let read = maint_core::text::count(pages, "page");
+                return Err((ReadError::Server(format!("the list does not end after {read}")), pages));
             }
             Some(next) => token = Some(next),
         }

@@ -1,5 +1,5 @@
-//! Lists over kube's client, by hand: its typed lists lose a whole list to one bad object, and its error type cannot
-//! tell a kind that does not exist from a server that answers rubbish.
+//! Lists objects with raw requests through a kube client. kube's typed lists fail entirely on one malformed object, and
+//! its error type cannot distinguish a missing kind from an invalid response.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -14,11 +14,11 @@ use crate::client::{Exchange, FailureClass, get};
 use crate::ports::{Page, PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
-/// Limit of one page.
+/// Timeout for one page.
 pub const PAGE_LIMIT: Duration = Duration::from_secs(15);
-/// Largest page that is taken, in bytes: 500 Nodes of 60 kB with room to spare.
+/// Maximum page size in bytes. It leaves headroom over 500 Nodes of 60 kB each.
 const PAGE_BYTES: usize = 64 * 1024 * 1024;
-/// How much of an answer that is not understood is shown, in bytes.
+/// Number of bytes of an invalid response to show in an error.
 const EXCERPT_BYTES: usize = 200;
 
 /// Lists through one client.
@@ -35,7 +35,7 @@ impl std::fmt::Debug for KubeReader {
 }
 
 impl KubeReader {
-    /// A reader.
+    /// Creates a reader.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
@@ -47,22 +47,27 @@ impl Reader for KubeReader {
         let accept = [("accept", "application/json")];
         match get(&self.client, &self.clock, &path(request), &accept, PAGE_LIMIT, PAGE_BYTES).await {
             Exchange::Complete { truncated: true, .. } => {
-                Err(ReadError::Server(format!("a page of more than {} MiB", PAGE_BYTES / 1024 / 1024)))
+                Err(ReadError::Server(format!("a page exceeds {} MiB", PAGE_BYTES / 1024 / 1024)))
             }
             Exchange::Complete { head, body, .. } => page(request, head.status.as_u16(), &body),
-            Exchange::Interrupted { status, failure } => {
-                Err(ReadError::Transport(format!("HTTP {}, then cut off: {}", status.as_u16(), failure.detail)))
-            }
+            Exchange::Interrupted { status, failure } => Err(ReadError::Transport(format!(
+                "HTTP {}, but the body was interrupted: {}",
+                status.as_u16(),
+                failure.detail
+            ))),
             Exchange::Failed(failure) => Err(match failure.class {
                 FailureClass::Timeout => ReadError::Timeout(failure.detail),
                 _ => ReadError::Transport(failure.detail),
             }),
-            Exchange::TimedOut(limit) => Err(ReadError::Timeout(format!("no answer within {} s", limit.as_secs()))),
+            Exchange::TimedOut(limit) => {
+                Err(ReadError::Timeout(format!("no response within {}", maint_core::text::duration(limit.as_secs()))))
+            }
         }
     }
 }
 
-/// Path and query. No `resourceVersion`: that is the most recent state, never a cache's.
+/// Builds the path and query. It omits `resourceVersion`, so the server returns the most recent state instead of a
+/// cached one.
 fn path(request: &PageRequest<'_>) -> String {
     let SourceSpec { group, version, resource, label_selector, .. } = *request.spec;
     let mut path = if group.is_empty() { format!("/api/{version}") } else { format!("/apis/{group}/{version}") };
@@ -102,7 +107,7 @@ struct ListDocument<'a> {
     kind: String,
     #[serde(default)]
     metadata: ListMetadata,
-    /// `null` is how Go writes an empty list; a missing key is no list.
+    /// Go encodes an empty list as `null`.
     #[serde(borrow)]
     items: Option<Vec<&'a RawValue>>,
 }
@@ -144,9 +149,9 @@ fn page<S: Source>(request: &PageRequest<'_>, status: u16, body: &[u8]) -> Resul
     })
 }
 
-/// Whether a 404 says that the kind does not exist. Built-in kinds always exist: there it says that this is no (or a
-/// much too old) API server. The plain text is what an API server answers for a group, version or kind that no CRD
-/// serves; aggregated API servers answer a Status that names no object.
+/// Whether a 404 means that the kind does not exist. An API server responds in plain text if no CRD serves the group,
+/// version or kind. An aggregated API server returns a Status that names no object. For a built-in kind, a 404 means
+/// that this is not a supported API server.
 fn is_absent(spec: &SourceSpec, object: Option<&Status>, body: &[u8]) -> bool {
     let says_so = match object {
         Some(status) => {
@@ -159,12 +164,12 @@ fn is_absent(spec: &SourceSpec, object: Option<&Status>, body: &[u8]) -> bool {
 }
 
 fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, ReadError> {
-    let no_list = |why: String| ReadError::Server(format!("HTTP 200, but {why}: {}", excerpt(body)));
-    let document: ListDocument<'_> =
-        serde_json::from_slice(body).map_err(|error| no_list(format!("no list ({})", one_line(&error.to_string()))))?;
+    let no_list = |why: String| ReadError::Server(format!("invalid response ({why}): {}", excerpt(body)));
+    let document: ListDocument<'_> = serde_json::from_slice(body)
+        .map_err(|error| no_list(format!("not a list: {}", one_line(&error.to_string()))))?;
     let expected = format!("{}List", request.spec.kind);
     if document.kind != expected {
-        return Err(no_list(format!("a {} instead of a {expected}", one_line(&document.kind))));
+        return Err(no_list(format!("expected {expected}, found {}", one_line(&document.kind))));
     }
     Ok(Page {
         items: document.items.unwrap_or_default().iter().map(|raw| decode(raw)).collect(),
@@ -172,22 +177,21 @@ fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, Re
     })
 }
 
-/// The beginning of an answer, escaped for a terminal.
+/// Returns the start of a response, escaped for a terminal.
 fn excerpt(body: &[u8]) -> String {
     let beginning = body.get(..EXCERPT_BYTES).unwrap_or(body);
     let dots = if body.len() > EXCERPT_BYTES { "..." } else { "" };
     format!("`{}`{dots}", String::from_utf8_lossy(beginning).trim_end().escape_debug())
 }
 
-/// Objects are decoded one by one, so that a page of large Nodes never stands in memory as a tree.
+/// Decodes one object. Decoding them individually avoids holding a page of large Nodes in memory as one tree.
 pub(super) fn decode<S: Source>(raw: &RawValue) -> Item<S> {
     match serde_json::from_str::<Value>(raw.get()) {
         Ok(value) => S::item(&value),
-        // The page was one JSON document, so only what goes beyond JSON's grammar fails here: numbers out of range,
-        // nesting beyond the limit.
+        // The page was valid JSON, so only parser limits fail here, such as out-of-range numbers or deep nesting.
         Err(error) => Item::Malformed(Malformed {
             object: format!("{} without a name", S::SPEC.kind),
-            path: "(whole object)".to_owned(),
+            path: "(entire object)".to_owned(),
             problem: format!("cannot be read: {}", one_line(&error.to_string())),
         }),
     }

@@ -1,4 +1,4 @@
-//! Lists with their pages and namespaces, and a whole observation, against readers and servers in memory.
+//! Tests paginated lists, namespaces and full observations against in-memory readers and API servers.
 
 mod sweeps;
 
@@ -13,10 +13,10 @@ use super::*;
 use crate::ports::{Page, PageRequest, ReadError};
 use crate::testing::{FakeServers, env, healthy, refused};
 
-/// One scripted answer: objects and the next token, or an error; `None` is silence.
+/// A scripted response: objects and the continue token, or an error. `None` never responds.
 type ScriptedResponse = Option<Result<(Vec<Value>, Option<&'static str>), ReadError>>;
 
-/// Answers from a script by `resource namespace`, and notes what was asked.
+/// A reader that serves scripted responses, keyed by `resource namespace`, and records each request.
 #[derive(Default)]
 struct Script {
     responses: Mutex<BTreeMap<String, VecDeque<ScriptedResponse>>>,
@@ -40,7 +40,7 @@ impl Reader for Script {
         let token = request.continue_token.unwrap_or("first");
         self.requests.lock().expect("not poisoned").push(format!("{key} {token}"));
         let response = self.responses.lock().expect("not poisoned").get_mut(&key).map(|queue| match queue.len() {
-            // The last answer is given again and again.
+            // The last response repeats.
             1 => queue.front().cloned().expect("one"),
             _ => queue.pop_front().expect("some"),
         });
@@ -133,7 +133,7 @@ async fn restarts_an_expired_list_once() {
         ],
     );
     let (nodes, _) = nodes_of(script).await;
-    assert_eq!(names(&nodes), ["b", "c"], "nothing of the first attempt stays");
+    assert_eq!(names(&nodes), ["b", "c"], "items of the first attempt are dropped");
 
     let twice = [page(&[], Some("t1")), expired(), page(&[], Some("t2")), expired()];
     let (nodes, script) = nodes_of(Script::default().with("nodes -", twice)).await;
@@ -141,11 +141,8 @@ async fn restarts_an_expired_list_once() {
     assert_eq!(script.request_count("nodes"), 4, "no third attempt");
 
     let (nodes, script) = nodes_of(Script::default().with("nodes -", [expired()])).await;
-    assert_eq!(
-        failed(&nodes),
-        (FailureKind::Server, "listing nodes: the list changed too much while it was read: too old")
-    );
-    assert_eq!(script.request_count("nodes"), 1, "without a token there is nothing to begin again");
+    assert_eq!(failed(&nodes), (FailureKind::Server, "listing nodes: the continue token expired: too old"));
+    assert_eq!(script.request_count("nodes"), 1, "no restart without a continue token");
 }
 
 #[tokio::test(start_paused = true)]
@@ -173,10 +170,10 @@ async fn failures_keep_their_kind() {
             "gone between pages",
             vec![page(&[], Some("t1")), fail(ReadError::Absent)],
             FailureKind::Partial,
-            "listing nodes: absent after 0 objects: the API server does not know this kind",
+            "listing nodes: absent after 0 objects: the API server does not serve this kind",
         ),
         ("no end", vec![page(&[], Some("same"))], FailureKind::Partial, "the list does not end after 2 pages"),
-        ("silence", vec![None], FailureKind::Timeout, "listing nodes: no answer within 60 s"),
+        ("no response", vec![None], FailureKind::Timeout, "listing nodes: no response within 60s"),
         ("transport", vec![fail(ReadError::Transport("reset".into()))], FailureKind::Transport, "reset"),
     ];
     for (row, responses, kind, part) in rows {
@@ -246,7 +243,7 @@ async fn probes_each_api_server_at_its_own_address() {
     assert_eq!(verdict("s1", "w1"), Some(CellVerdict::Green));
     assert_eq!(verdict("s2", "w1"), Some(CellVerdict::ServerDown));
     assert!(matrix.cell("s1", "s1").is_some_and(|cell| cell.diagonal));
-    assert_eq!(fakes.count("10.0.0.2:6443 /api"), 0, "a dead server is not asked for kubelets");
+    assert_eq!(fakes.count("10.0.0.2:6443 /api"), 0, "no kubelet is probed through an unreachable server");
     assert_eq!(observer.reader.request_count("nodes"), 1, "a quick sweep leaves the nodes fresh");
 }
 
@@ -297,8 +294,8 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let facts = observer.observe(&wanted(&[SourceId::KuredPods])).await;
     let names: Vec<&str> = facts.kured_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
-    assert_eq!(names, ["a", "b"], "one that two selectors find is one");
-    assert!(facts.kured_pods.known().is_some_and(|all| all.len() > 2), "what cannot be understood is kept");
+    assert_eq!(names, ["a", "b"], "a pod that matches two selectors is listed once");
+    assert!(facts.kured_pods.known().is_some_and(|all| all.len() > 2), "malformed pods are kept");
     assert_eq!(observer.reader.request_count("pods other"), 0);
     assert_eq!(observer.reader.request_count("pods -"), 0, "never all pods of the cluster");
 }
@@ -309,7 +306,7 @@ async fn kured_pods_are_unknown_without_daemon_sets() {
     let rows: [(&str, ScriptedResponse, Option<&str>); 3] = [
         ("no kured", page(&[], None), None),
         ("refused", fail(ReadError::Forbidden("403".into())), Some("could not be read: listing daemonsets: 403")),
-        ("one that cannot be understood", page(&[odd], None), Some("it may be kured's")),
+        ("malformed DaemonSet", page(&[odd], None), Some("it may be kured's")),
     ];
     for (row, response, wanted_detail) in rows {
         let (env, _owner) = env();
@@ -376,7 +373,7 @@ async fn lists_cnpg_pods_only_if_a_cluster_exists() {
     let cluster = json!({"metadata": {"name": "pg", "namespace": "db"}, "spec": {"instances": 1}, "status": {}});
     let rows: [(&str, ScriptedResponse, usize); 4] = [
         ("a cluster", page(&[cluster], None), 1),
-        ("one that cannot be understood", page(&[json!({"metadata": {"name": "odd"}})], None), 1),
+        ("malformed cluster", page(&[json!({"metadata": {"name": "odd"}})], None), 1),
         ("no cluster", page(&[], None), 0),
         ("not installed", fail(ReadError::Absent), 0),
     ];

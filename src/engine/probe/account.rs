@@ -1,7 +1,7 @@
-//! With whose credentials single API servers are asked: our own, those of a token file, or those of an account that does
-//! nothing but probe, whose token we ask for (TokenRequest) and renew.
+//! Credentials for probing individual API servers: the client's own, a token file, or a dedicated service account whose
+//! token maint requests and renews (TokenRequest).
 //!
-//! `get nodes/proxy` is the right to run commands in every pod, so the service's own account does not have it.
+//! `get nodes/proxy` allows running commands in every pod, so the service's own account does not have that permission.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,29 +20,29 @@ use crate::execute::{BodyFormat, send};
 use crate::ports::Servers;
 use crate::runtime::{Clock, Instant};
 
-/// Lifetime that is asked for, in seconds: the least that the API grants (authentication.k8s.io/v1 TokenRequest).
+/// The requested token lifetime in seconds. This is the minimum that an authentication.k8s.io/v1 TokenRequest allows.
 const LIFETIME_SECONDS: u64 = 600;
-/// Limit of one TokenRequest. It is shorter than the question whether a server is ready, so that a missing token is
-/// never taken for a silent server.
+/// The TokenRequest timeout. It is shorter than the `/readyz` timeout, so that a missing token is never mistaken for an
+/// unresponsive server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a failure is told again before another request is sent.
+/// How long a failure is cached before the request is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// A token is not used in its last seconds: a probe may take some.
+/// A token is not used this close to its expiry, because a probe can take several seconds.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(30);
 
-/// Whose credentials probes have.
+/// The credentials that probes use.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum ProbeIdentity {
-    /// Those of all other requests.
+    /// The same credentials as all other requests.
     #[default]
     Own,
-    /// The token in this file, read again at least once a minute.
+    /// The token in this file, which is reloaded at least once a minute.
     TokenFile(PathBuf),
-    /// This service account of maint's namespace, by tokens that we ask for.
+    /// Tokens requested for this service account in maint's namespace.
     Account(String),
 }
 
-/// Clients for single API servers, with the credentials of probes.
+/// Builds clients for individual API servers with the probe credentials.
 #[derive(Debug, Clone)]
 pub struct ProbeServers {
     access: Access,
@@ -50,7 +50,7 @@ pub struct ProbeServers {
 }
 
 impl ProbeServers {
-    /// With the credentials that `identity` names. Nothing is sent yet. `client` asks for tokens, in `namespace`.
+    /// Uses the credentials that `identity` selects. Tokens are requested on demand through `client`, in `namespace`.
     #[must_use]
     pub fn new(access: &Access, identity: &ProbeIdentity, client: kube::Client, clock: Clock, namespace: &str) -> Self {
         match identity {
@@ -63,7 +63,7 @@ impl ProbeServers {
         }
     }
 
-    /// Where it leads, for people.
+    /// Describes where the cluster configuration came from, for messages.
     #[must_use]
     pub fn source(&self) -> String {
         self.access.source()
@@ -106,13 +106,13 @@ fn with_token(client: kube::Client, token: &Arc<AccountToken>) -> kube::Client {
     kube::Client::new(service, "default")
 }
 
-/// The token of a service account, asked for when it is needed.
+/// A service account token that is requested on demand.
 struct AccountToken {
     client: kube::Client,
     clock: Clock,
     account: String,
     path: String,
-    /// Held during a request: of many probes one asks.
+    /// Locked during a request, so that concurrent probes share one TokenRequest.
     cache: Mutex<TokenCache>,
 }
 
@@ -123,7 +123,7 @@ struct TokenCache {
 }
 
 struct Token {
-    /// Marked as sensitive, so no `Debug` shows it.
+    /// Marked as sensitive, so that `Debug` hides it.
     bearer: HeaderValue,
     requested_at: Instant,
     lifetime: Duration,
@@ -147,7 +147,8 @@ impl AccountToken {
         Self { client, clock, account: format!("{namespace}/{account}"), path, cache: Mutex::default() }
     }
 
-    /// `Bearer ...`, asked for anew after half of its lifetime. While that fails the old one serves to its end.
+    /// Returns the `Bearer` header. The token is renewed after half of its lifetime. If renewal fails, the old token is
+    /// used until it expires.
     async fn bearer(&self) -> Result<HeaderValue, NoToken> {
         let mut cache = self.cache.lock().await;
         let now = self.clock.instant();
@@ -169,11 +170,11 @@ impl AccountToken {
         match (cache.token.as_ref().filter(usable), &cache.failed) {
             (Some(token), _) => Ok(token.bearer.clone()),
             (None, Some((error, _))) => Err(error.clone()),
-            (None, None) => Err(self.no_token("it was not asked for")),
+            (None, None) => Err(self.no_token("no token was requested")),
         }
     }
 
-    /// Drops a token that an API server did not take, unless it is so new that asking again would not help.
+    /// Drops a token that an API server rejected, unless it is so new that renewing it would not help.
     async fn invalidate(&self, bearer: &HeaderValue) {
         let mut cache = self.cache.lock().await;
         let now = self.clock.instant();
@@ -197,11 +198,11 @@ impl AccountToken {
             Err(timeout) => return Err(self.no_token(&timeout.to_string())),
         };
         let token = response.pointer("/status/token").and_then(Value::as_str).filter(|token| !token.is_empty());
-        let token = token.ok_or_else(|| self.no_token("the answer has no status.token"))?;
+        let token = token.ok_or_else(|| self.no_token("the response has no status.token"))?;
         let mut bearer = HeaderValue::try_from(format!("Bearer {token}"))
-            .map_err(|_| self.no_token("the answer's token does not fit into a header"))?;
+            .map_err(|_| self.no_token("the token is not a valid HTTP header value"))?;
         bearer.set_sensitive(true);
-        // What was granted; the server may shorten it.
+        // The server may grant a shorter lifetime than requested.
         let granted = response.pointer("/spec/expirationSeconds").and_then(Value::as_u64).unwrap_or(LIFETIME_SECONDS);
         Ok(Token { bearer, requested_at: now, lifetime: Duration::from_secs(granted) })
     }

@@ -1,7 +1,7 @@
-//! Which cells of the matrix are asked. Pure.
+//! Selects the matrix cells to probe.
 
-/// The pairs of row and column to ask, rows first. All of them if the question is about no single node or the matrix
-/// has at most `full_limit` cells; else the target's column, and its row if it is a server itself.
+/// Returns the (row, column) indexes to probe, in row order. Selects all cells if there is no target or the matrix has
+/// at most `full_limit` cells. Otherwise selects the target's column, and its row if it runs an API server.
 #[must_use]
 pub fn select_cells(
     server_nodes: &[Option<&str>],
@@ -33,7 +33,7 @@ mod tests {
             ("no target", None, 0, 9),
             ("small enough", Some("b"), 9, 9),
             ("target is a server: column and row", Some("b"), 8, 5),
-            ("target is none: column", Some("c"), 8, 3),
+            ("target is a worker: column", Some("c"), 8, 3),
             ("an unknown target", Some("x"), 8, 0),
         ];
         for (row, target, limit, count) in rows {

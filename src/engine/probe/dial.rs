@@ -1,4 +1,4 @@
-//! The requests of one cell, and the questions of the matrix to one API server.
+//! The HTTP requests that probe one matrix cell through one API server.
 
 use std::time::Duration;
 
@@ -10,15 +10,16 @@ use crate::observe::{READYZ_LIMIT, readyz};
 use crate::ports::{ProbeReply, ProbeRequest, Probes};
 use crate::runtime::Clock;
 
-/// Limit of a probe. A direct dial of the API server ends after 30 s only, a hanging kubelet never.
+/// The probe timeout. The API server's own direct dial times out only after 30s, and a request to a hanging kubelet
+/// never does.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
-/// How much of an answer is read, in bytes.
+/// The maximum number of response bytes to read.
 const BODY_BYTES: usize = 4 * 1024;
-/// A path that no kubelet serves: its raw 404 proves the fresh connection and leaves no log line anywhere.
+/// A path that no kubelet serves. The kubelet's raw 404 verifies the new connection and is not logged anywhere.
 const UNSERVED_PATH: &str = "maint-probe";
 
 impl ProbeRequest<'_> {
-    /// How long its answer may take.
+    /// The timeout of this request.
     #[must_use]
     pub const fn timeout(&self) -> Duration {
         match self {
@@ -46,19 +47,20 @@ impl Probes for kube::Client {
     }
 }
 
-/// Asks for a new connection to the kubelet. Only the header `Connection: Upgrade` is looked at; RFC 9110 wants both.
-/// The upgrade path of `nodes/proxy` drops a query, so there is none.
+/// Forces a new connection to the kubelet. The API server checks only `Connection: Upgrade`, but RFC 9110 requires both
+/// headers. The request has no query string, because the upgrade path of `nodes/proxy` drops it.
 async fn fresh_dial(client: &kube::Client, clock: &Clock, node: &str) -> ProbeReply {
     let upgrade = [("connection", "Upgrade"), ("upgrade", UNSERVED_PATH)];
     get_via_proxy(client, clock, node, UNSERVED_PATH, &upgrade).await
 }
 
-/// Asks for the kubelet's own health; an old connection may carry it.
+/// Checks the kubelet's health. May reuse an existing connection.
 async fn healthz(client: &kube::Client, clock: &Clock, node: &str) -> ProbeReply {
     get_via_proxy(client, clock, node, "healthz", &[]).await
 }
 
-/// Asks for one byte of a log. The flag selects the API server's pool that logs, metrics and the rest do not keep warm.
+/// Reads one byte of a log. `insecureSkipTLSVerifyBackend` selects a connection pool in the API server that other
+/// traffic, such as logs and metrics, does not keep warm.
 async fn pod_log(client: &kube::Client, clock: &Clock, log: Log<'_>) -> ProbeReply {
     let Log { namespace, pod, container, .. } = log;
     if let Some(refusal) = [namespace, pod, container].into_iter().find_map(reject_invalid_name) {
@@ -69,9 +71,9 @@ async fn pod_log(client: &kube::Client, clock: &Clock, log: Log<'_>) -> ProbeRep
     get(client, clock, &path, &[], PROBE_TIMEOUT, BODY_BYTES).await.into()
 }
 
-/// The answer in place of a request with an odd name in its path.
+/// Returns a `NotSent` result if `name` is not safe to use in a URL path.
 fn reject_invalid_name(name: &str) -> Option<ProbeReply> {
-    let detail = (!is_valid_name(name)).then(|| format!("`{}` is no name of an object", name.escape_debug()))?;
+    let detail = (!is_valid_name(name)).then(|| format!("`{}` is not a valid object name", name.escape_debug()))?;
     Some(ProbeReply { answer: ProbeResult::NotSent { detail }, wrong_name: false })
 }
 
@@ -89,7 +91,7 @@ async fn get_via_proxy(
     get(client, clock, &path, headers, PROBE_TIMEOUT, BODY_BYTES).await.into()
 }
 
-/// Names of nodes and pods are DNS subdomains (RFC 1123): nothing else may get into a path.
+/// Node and pod names are DNS subdomains (RFC 1123). Nothing else is allowed in a URL path.
 fn is_valid_name(name: &str) -> bool {
     let letters = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte));
     letters && !name.is_empty() && name.len() <= 253 && !name.contains("..") && !name.starts_with('.')

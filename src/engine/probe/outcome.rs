@@ -1,22 +1,22 @@
-//! What came of one cell, before it is judged.
+//! The raw result of probing one cell, before it is classified.
 
 use jiff::Timestamp;
 use maint_core::matrix::Cell;
 use maint_core::matrix::classify::ProbeResult;
 
 pub(super) enum Outcome {
-    /// The answers; health is asked only where the fresh dial is whole.
+    /// The `node-proxy` responses. Health is checked only if the fresh dial succeeded.
     Proxy { dial: ProbeResult, health: Option<ProbeResult> },
-    /// The answer of probe `pod-log`.
+    /// The `pod-log` response.
     Log(ProbeResult),
-    /// Its answer to an earlier sweep, or why there is none yet.
+    /// The rate-limited `pod-log` probe repeats an earlier response, or explains why there is none yet.
     RateLimited { answer: ProbeResult, probed_at: Option<Timestamp> },
-    /// The cell rests after a time-out: its last verdict stands.
+    /// The cell is in backoff after a timeout and keeps its last verdict.
     Backoff(Cell),
 }
 
 impl Outcome {
-    /// The last answer that this very sweep got; there is a second one only after a good first.
+    /// The last response received in this sweep. A second request is sent only if the first succeeded.
     fn last_response(&self) -> Option<&ProbeResult> {
         match self {
             Self::Proxy { dial, health } => health.as_ref().or(Some(dial)),

@@ -1,4 +1,4 @@
-//! One pass over the chosen cells.
+//! Runs a sweep: probes the selected matrix cells and classifies the results.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,27 +20,27 @@ use crate::observe::{ServerClient, recheck_server};
 use crate::ports::{ProbeRequest, Probes};
 use crate::runtime::{Clock, Instant};
 
-/// Probes in flight for each API server.
+/// The maximum number of concurrent probes per API server.
 const CONCURRENT_PROBES: usize = 12;
-/// How long an API server's row begins new probes after its last answer, and in all beyond the time for its length. Where
-/// probes hang, a long row would else take longer than its answers may be old; what is left then is not known.
+/// How long a row keeps starting probes after its last response, and the slack added to the row's total time budget.
+/// Without this limit, hanging probes would make the results of a long row stale. Cells that are not probed in time are
+/// unknown.
 const ROW_GRACE: Duration = Duration::from_secs(20);
-/// How long a sweep waits for its turn at a cell that another sweep is asking, in seconds: every run and every wish sweeps
-/// for itself, and what answers at all answers within that time.
+/// How many seconds a sweep waits for a cell that another sweep is probing. Every run and every request sweeps on its
+/// own, and a working path responds within this time.
 const CELL_WAIT_SECONDS: u64 = 5;
-/// How long a cell is left alone after its first time-out, in seconds; doubled after each further one.
+/// The backoff in seconds after a cell's first timeout. It doubles with each further timeout.
 const INITIAL_BACKOFF_SECONDS: u64 = 15;
-/// The longest time that a cell is left alone, in seconds.
 const MAX_BACKOFF_SECONDS: u64 = 240;
 
-/// Sweeps, and remembers what hangs.
+/// Runs sweeps and tracks the paths that hang.
 #[derive(Debug)]
 pub struct Prober {
     clock: Clock,
     paths: Mutex<BTreeMap<PathKey, PathState>>,
-    /// A probe has ended.
+    /// Notified when a probe ends.
     probe_ended: Notify,
-    /// Of probe `pod-log`; its times count from `made`.
+    /// The rate limiter of the `pod-log` probe. Its times are relative to `created`.
     rate_limiter: Mutex<RateLimiter>,
     created: Instant,
 }
@@ -48,22 +48,22 @@ pub struct Prober {
 /// One API server's part of a sweep.
 struct Row<'a, C> {
     server: &'a ServerClient<C>,
-    /// None for probe `node-proxy`.
+    /// `None` for the `node-proxy` probe.
     logs: Option<&'a Logs<'a>>,
-    /// When its time is over.
+    /// The end of the row's time budget.
     end: Instant,
-    /// When a probe last ended without a time-out.
+    /// When a probe last ended without a timeout.
     last_response: Mutex<Instant>,
 }
 
 impl<C> Row<'_, C> {
-    /// Until when it begins new probes.
+    /// The latest time at which the row may start a probe.
     fn deadline(&self) -> Instant {
         self.end.min(*locked(&self.last_response) + ROW_GRACE)
     }
 }
 
-/// What is remembered of a pair that is being asked, or hung the last time.
+/// The state of a path that is being probed or that timed out last time.
 #[derive(Debug, Clone)]
 struct PathState {
     in_flight: bool,
@@ -74,11 +74,11 @@ struct PathState {
 struct PathBackoff {
     until: Instant,
     duration: Duration,
-    /// What the time-out was judged to be.
+    /// The verdict of the probe that timed out.
     cell: Cell,
 }
 
-/// A cell before its server's final word: what was answered, and how long it took.
+/// A cell's outcome and latency. It is classified once the server's final readiness is known.
 struct ProbedCell {
     column: usize,
     milliseconds: u64,
@@ -86,20 +86,20 @@ struct ProbedCell {
 }
 
 impl Prober {
-    /// A prober that remembers nothing yet.
+    /// Creates a prober with the minimum `pod-log` period.
     #[must_use]
     pub fn new(clock: Clock) -> Self {
         Self::with_period(clock, Duration::from_secs(MIN_PERIOD_SECONDS.unsigned_abs()))
     }
 
-    /// The same with this period of probe `pod-log`.
+    /// Creates a prober with the given `pod-log` period.
     #[must_use]
     pub fn with_period(clock: Clock, period: Duration) -> Self {
         let (pace, created) = (Mutex::new(RateLimiter::new(period)), clock.instant());
         Self { clock, paths: Mutex::default(), probe_ended: Notify::new(), rate_limiter: pace, created }
     }
 
-    /// How long probe `pod-log` still waits before it first asks, if a sweep has made it wait.
+    /// The time until the first `pod-log` probe may be sent, if a sweep had to wait for it.
     pub fn first_probe_in(&self) -> Option<Duration> {
         locked(&self.rate_limiter).first_probe_in(self.age())
     }
@@ -108,8 +108,8 @@ impl Prober {
         self.clock.instant().duration_since(self.created)
     }
 
-    /// Asks the chosen cells: all of them, or around the target where the matrix is larger than `full_limit` cells.
-    /// Rows are the API servers that were asked whether they are ready, columns the nodes.
+    /// Probes all cells, or only those around the target if the matrix has more than `full_limit` cells. The rows are
+    /// `servers`, whose readiness is already known, and the columns are `nodes`.
     pub async fn sweep<C: Probes>(
         &self,
         servers: &[ServerClient<C>],
@@ -120,7 +120,7 @@ impl Prober {
         self.sweep_with_logs(None, servers, nodes, target, full_limit).await
     }
 
-    /// The same, by probe `pod-log` where logs are given.
+    /// Like [`Prober::sweep`], but uses the `pod-log` probe if `logs` is set.
     pub async fn sweep_with_logs<C: Probes>(
         &self,
         logs: Option<&Logs<'_>>,
@@ -157,7 +157,7 @@ impl Prober {
         Observation::Known { value: matrix, at }
     }
 
-    /// All cells of one API server; those that repeat an earlier answer with its time.
+    /// Probes one API server's cells. A cell that repeats an earlier response comes with that response's time.
     async fn probe_row<C: Probes>(
         &self,
         row: Row<'_, C>,
@@ -171,8 +171,8 @@ impl Prober {
             .collect()
             .await;
         probed.sort_by_key(|probed| probed.column);
-        // A server that went away during the sweep must not look like broken paths: where something got no answer at
-        // all, its readiness after the sweep decides. One that was away before was not asked, and stays down.
+        // A server that goes down during the sweep must not be reported as broken paths. If any probe got no response,
+        // check the server's readiness again. A server that was already down was not probed and stays down.
         let was_down = matches!(server.server.readiness, Readiness::Unreachable { .. });
         let readiness = if !was_down && probed.iter().any(|probed| probed.outcome.got_no_response()) {
             recheck_server(&self.clock, server).await
@@ -193,23 +193,23 @@ impl Prober {
         ProbedCell { column, milliseconds, outcome }
     }
 
-    /// `begun` is moved to when the cell's turn came.
+    /// Resets `started` once the cell is acquired, so that the latency excludes the wait.
     async fn outcome<C: Probes>(&self, row: &Row<'_, C>, node: &str, started: &mut Instant) -> Outcome {
         let (server, until) = (row.server, row.deadline());
         let not_sent =
             |detail: &str| Outcome::Proxy { dial: ProbeResult::NotSent { detail: detail.to_owned() }, health: None };
-        // A server that does not even answer /readyz is not asked for a thousand kubelets.
+        // Do not probe kubelets through a server that does not respond to /readyz.
         let client = match (&server.client, &server.server.readiness) {
             (_, Readiness::Unreachable { detail }) => {
                 let dial = ProbeResult::NoConnection { detail: detail.clone() };
                 return Outcome::Proxy { dial, health: None };
             }
             (None, Readiness::Unknown { detail }) => return not_sent(detail),
-            (None, _) => return not_sent("there is no client for this API server"),
+            (None, _) => return not_sent("no client for this API server"),
             (Some(client), _) => client,
         };
         if self.clock.instant() > until {
-            return not_sent("too many probes of this API server hang or are slow");
+            return not_sent("too many probes through this API server are hanging or slow");
         }
         let log = match row.logs.map(|logs| logs.of(node)).transpose() {
             Ok(log) => log,
@@ -219,7 +219,7 @@ impl Prober {
         let _flight = match self.acquire(&pair, until).await {
             Ok(flight) => flight,
             Err(Some(cell)) => return Outcome::Backoff(cell),
-            Err(None) => return not_sent("an earlier probe of this pair is still in flight"),
+            Err(None) => return not_sent("an earlier probe of this path is still in progress"),
         };
         *started = self.clock.instant();
         let outcome = match log {
@@ -238,8 +238,8 @@ impl Prober {
         match turn {
             ProbeDecision::Reuse(kept) => Outcome::RateLimited { answer: kept.result, probed_at: Some(kept.probed_at) },
             ProbeDecision::Wait(_) => {
-                // No countdown: records keep this text, and each change of it would be a write.
-                let detail = "an old connection could still answer".to_owned();
+                // No countdown here: this text is stored in the status, so every change would cause a write.
+                let detail = "waiting for idle connections to close".to_owned();
                 Outcome::RateLimited { answer: ProbeResult::NotSent { detail }, probed_at: None }
             }
             ProbeDecision::Probe => {
@@ -254,7 +254,7 @@ impl Prober {
 
     async fn probe_by_proxy(&self, client: &impl Probes, node: &str) -> Outcome {
         let dial = client.probe(&self.clock, ProbeRequest::FreshDial(node)).await.answer;
-        // Whether the server is ready plays no part in a whole dial.
+        // The server's readiness does not affect the verdict of a successful dial.
         let reachable = classify::fresh_dial(&dial, &Readiness::Ready).0 == CellVerdict::Green;
         let health =
             if reachable { Some(client.probe(&self.clock, ProbeRequest::Healthz(node)).await.answer) } else { None };
@@ -281,31 +281,32 @@ impl Prober {
         let diagonal = server.server.node.as_ref() == Some(&node);
         let cell = Cell { server: server.server.name.clone(), node, diagonal, verdict, detail, milliseconds };
         if let Outcome::RateLimited { probed_at, .. } = outcome {
-            let when = probed_at.map(|at| format!(", asked at {}", at.strftime("%H:%M:%SZ"))).unwrap_or_default();
+            let when = probed_at.map(|at| format!(", probed at {}", at.strftime("%H:%M:%SZ"))).unwrap_or_default();
             return (Cell { detail: format!("{}{when}", cell.detail), ..cell }, probed_at);
         }
         self.update_backoff(&cell, outcome.timed_out());
         (cell, None)
     }
 
-    /// Takes off, as soon as the pair is in nobody else's flight; not for long, since what hangs hangs for both.
+    /// Acquires the path once no other sweep is probing it. The wait is short, because a path that hangs does so for
+    /// both sweeps.
     async fn acquire(&self, pair: &PathKey, until: Instant) -> Result<ProbeGuard<'_>, Option<Cell>> {
         let last = until.min(self.clock.instant() + Duration::from_secs(CELL_WAIT_SECONDS));
         loop {
             let mut probe_ended = std::pin::pin!(self.probe_ended.notified());
-            // From here on no landing is missed.
+            // Register first, so that no notification is missed.
             probe_ended.as_mut().enable();
             let acquired = self.try_acquire(pair);
             let now = self.clock.instant();
             if !matches!(acquired, Err(None)) || now >= last {
                 return acquired;
             }
-            // Late or not: the next look decides.
+            // Check again whether or not the wait timed out.
             let _ = self.clock.timeout(last.duration_since(now), probe_ended).await;
         }
     }
 
-    /// Marks a pair as in flight, unless it is, or rests.
+    /// Marks a path as being probed. Fails with `None` if it already is, or with its last cell if it is in backoff.
     fn try_acquire(&self, pair: &PathKey) -> Result<ProbeGuard<'_>, Option<Cell>> {
         let mut pairs = self.paths();
         let state = pairs.entry(pair.clone()).or_insert(PathState { in_flight: false, backoff: None });
@@ -316,14 +317,14 @@ impl Prober {
         if let Some(backoff) = state.backoff.as_ref().filter(|backoff| backoff.until > now) {
             let seconds = backoff.until.duration_since(now).as_secs().max(1);
             let mut cell = backoff.cell.clone();
-            cell.detail = format!("{}; it is asked again in {seconds} s", cell.detail);
+            cell.detail = format!("{}; next probe in {}", cell.detail, maint_core::text::duration(seconds));
             return Err(Some(cell));
         }
         state.in_flight = true;
         Ok(ProbeGuard { prober: self, pair: pair.clone() })
     }
 
-    /// Notes a time-out, or forgets the earlier ones.
+    /// Extends the path's backoff after a timeout, and clears it otherwise.
     fn update_backoff(&self, cell: &Cell, timed_out: bool) {
         let pair = (cell.server.clone(), cell.node.clone());
         let mut pairs = self.paths();
@@ -346,11 +347,11 @@ impl Prober {
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Nothing panics while it holds a lock; if it did, the value would still be whole.
+    // No code panics while holding these locks, and the value would stay consistent if it did.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A probe in flight; dropping it, also by cancelling the sweep, ends the flight.
+/// Marks a path as being probed until it is dropped, which includes cancellation of the sweep.
 struct ProbeGuard<'a> {
     prober: &'a Prober,
     pair: PathKey,

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::Requests;
 use crate::execute::{BodyFormat, Calls, WriteError, preflight_pod};
 
-/// How the API server words a denial by RBAC, as opposed to one by admission.
+/// Text in the API server's message that distinguishes an RBAC denial from an admission denial.
 const DENIED_BY_RBAC: &str = "cannot create resource";
 
 impl<C: Calls> Requests<C> {
@@ -44,7 +44,7 @@ impl<C: Calls> Requests<C> {
         }
     }
 
-    /// The user name of the service's pods; none if it does not run in the cluster.
+    /// The user name of the service's pods, or `None` if the service does not run in the cluster.
     async fn service_user(&self) -> Result<Option<String>, WriteError> {
         let (namespace, (label, value)) = (&self.namespace, LABEL_OWN_PODS);
         let pods =

@@ -1,5 +1,7 @@
-//! Posting Events of `events.k8s.io/v1`. The cluster's own recorders aggregate by reason and keep the first note only;
-//! here the name says what is the same, and a series is counted by whoever tells it.
+//! Posts `events.k8s.io/v1` Events.
+//!
+//! The standard recorders aggregate by reason and keep only the first note. Here the Event name identifies duplicates,
+//! and the caller counts the series.
 
 use http::Method;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -12,11 +14,11 @@ use serde_json::{Value, json};
 use super::Requests;
 use crate::execute::{BodyFormat, Calls, WriteError};
 
-/// Longest `reportingInstance` (ReportingInstanceLengthLimit of Kubernetes).
+/// The maximum length of `reportingInstance` (ReportingInstanceLengthLimit in Kubernetes).
 const MAX_INSTANCE: usize = 128;
 
 impl<C: Calls> Requests<C> {
-    /// Posts an Event, or counts it up where it is a series. One that is there already is fine: it tells the same.
+    /// Creates an Event, or updates the count of its series. An Event that already exists is not an error.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -25,7 +27,7 @@ impl<C: Calls> Requests<C> {
         if let Some(series) = series(note, self.clock.now()) {
             let path = format!("{base}/{}?fieldManager=maint", note.name);
             match self.call(Method::PATCH, &path, BodyFormat::Merge, json!({"series": series})).await {
-                // Events are kept for an hour or so: it is told anew.
+                // Events expire after about an hour. Create it again.
                 Err(WriteError::NotFound(_)) => {}
                 other => return other.map(drop),
             }
@@ -38,7 +40,7 @@ impl<C: Calls> Requests<C> {
     }
 }
 
-/// What a series says; a single Event has none, the API wants a count of 2 at least.
+/// The `series` field, or `None` for a single Event. The API requires a count of at least 2.
 fn series(note: &EventNote, now: jiff::Timestamp) -> Option<EventSeries> {
     let count = note.count.try_into().unwrap_or(i32::MAX);
     (note.count > 1).then_some(EventSeries { count, last_observed_time: MicroTime(now) })

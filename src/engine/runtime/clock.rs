@@ -1,8 +1,8 @@
 //! The wall clock and the monotonic clock.
 //!
-//! Deadlines in records are wall time; how long something may take is monotonic time, and both follow tokio's time
-//! when that is paused. The monotonic clock may stand still while the machine is suspended: nothing that must expire
-//! during a suspend rests on it alone.
+//! Stored deadlines use wall time, and timeouts use monotonic time. In simulations both follow tokio's paused time. The
+//! monotonic clock may stop while the machine is suspended, so nothing that must expire during a suspend relies on it
+//! alone.
 
 #![expect(clippy::disallowed_methods, reason = "the one place that reads clocks and sleeps")]
 
@@ -26,11 +26,11 @@ enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant(tokio::time::Instant);
 
-/// Something took longer than it may.
+/// An operation exceeded its timeout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("no answer within {} s", limit.as_secs_f64())]
+#[error("no response within {}s", limit.as_secs_f64())]
 pub struct TimedOut {
-    /// The limit that was reached.
+    /// The timeout.
     pub limit: Duration,
 }
 
@@ -41,14 +41,13 @@ impl Clock {
         Self(Kind::Real)
     }
 
-    /// A wall clock that shows `start` now and then follows tokio's time, which tests pause.
+    /// A wall clock that starts at `start` and follows tokio's time, which tests pause.
     #[must_use]
     pub fn simulated(start: Timestamp) -> Self {
         Self(Kind::Simulated { start, origin: tokio::time::Instant::now(), skew: SignedDuration::ZERO })
     }
 
-    /// The same clock with a wall time that is off by `skew`, as another machine's clock may be. The machine's own
-    /// clock cannot be bent: there it changes nothing.
+    /// Returns this clock with its wall time shifted by `by`, to simulate clock skew. Has no effect on the real clock.
     #[must_use]
     pub fn skewed(&self, by: SignedDuration) -> Self {
         match &self.0 {
@@ -77,27 +76,27 @@ impl Clock {
         Instant(tokio::time::Instant::now())
     }
 
-    /// Waits so long.
+    /// Sleeps for `duration`.
     pub async fn sleep(&self, duration: Duration) {
         tokio::time::sleep(duration).await;
     }
 
-    /// Waits until then; a past instant returns at once.
+    /// Sleeps until `instant`. Returns immediately if it is in the past.
     pub async fn sleep_until(&self, instant: Instant) {
         tokio::time::sleep_until(instant.0).await;
     }
 
-    /// Waits for a future, but no longer than `limit`; then the future is dropped.
+    /// Awaits a future for at most `limit`, then drops it.
     ///
     /// # Errors
-    /// If the limit is reached first.
+    /// If the future times out.
     pub async fn timeout<F: Future>(&self, limit: Duration, future: F) -> Result<F::Output, TimedOut> {
         tokio::time::timeout(limit, future).await.map_err(|_| TimedOut { limit })
     }
 }
 
 impl Instant {
-    /// How long ago `earlier` was; zero if it is later than this.
+    /// The time since `earlier`, or zero if `earlier` is later.
     #[must_use]
     pub fn duration_since(self, earlier: Self) -> Duration {
         self.0.saturating_duration_since(earlier.0)
@@ -108,7 +107,7 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     fn add(self, duration: Duration) -> Self {
-        // An instant beyond what the platform can express is as good as thirty years from now.
+        // On overflow, use an instant thirty years ahead.
         let far = Duration::from_secs(30 * 365 * 86_400);
         Self(self.0.checked_add(duration).unwrap_or_else(|| self.0 + far))
     }
@@ -138,7 +137,7 @@ mod tests {
     async fn a_timeout_reports_its_limit() {
         let clock = Clock::simulated(start());
         let error = clock.timeout(Duration::from_millis(1_500), std::future::pending::<()>()).await.expect_err("late");
-        assert_eq!(error.to_string(), "no answer within 1.5 s");
+        assert_eq!(error.to_string(), "no response within 1.5s");
         assert_eq!(clock.timeout(Duration::from_secs(1), async { 7 }).await, Ok(7));
         clock.sleep_until(clock.instant() + Duration::from_secs(5)).await;
         assert_eq!(clock.now().to_string(), "2026-03-01T02:00:06.5Z");

@@ -1,34 +1,34 @@
-//! A small seeded generator for jitter and names. Nothing secret comes from it.
+//! A small seeded random generator for jitter and names. It is not suitable for secrets.
 
 use std::hash::{BuildHasher, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// SplitMix64 (Steele, Lea, Flood 2014). Clones share the one sequence; [`Rng::fork`] starts an own one.
+/// SplitMix64 (Steele, Lea, Flood 2014). Clones share one sequence, and [`Rng::fork`] starts a new one.
 #[derive(Debug, Clone)]
 pub struct Rng(Arc<AtomicU64>);
 
 /// The odd constant of SplitMix64: 2^64 divided by the golden ratio.
 const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// Consonants and digits that cannot be mistaken for each other and form no words, as Kubernetes' own suffixes.
+/// The alphabet of Kubernetes' generated name suffixes: unambiguous consonants and digits that form no words.
 const SUFFIX_ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 
 impl Rng {
-    /// The sequence of a seed.
+    /// Creates a generator with a fixed seed.
     #[must_use]
     pub fn seeded(seed: u64) -> Self {
         Self(Arc::new(AtomicU64::new(seed)))
     }
 
-    /// A seed from the operating system, by way of the hash keys that the standard library takes from it.
+    /// Seeds the generator from the operating system, through the standard library's hash keys.
     #[must_use]
     pub fn from_os() -> Self {
         Self::seeded(std::collections::hash_map::RandomState::new().build_hasher().finish())
     }
 
-    /// An independent sequence, so that one part's draws do not shift another's.
+    /// Starts an independent sequence, so that one component's draws do not affect another's.
     #[must_use]
     pub fn fork(&self) -> Self {
         Self::seeded(self.next())
@@ -43,14 +43,14 @@ impl Rng {
         bits ^ (bits >> 31)
     }
 
-    /// A number below `bound`; zero for a bound of zero. The bias is below 2^-32 for all bounds that occur here.
+    /// A number below `bound`, or zero if `bound` is zero. The bias is below 2^-32 for all bounds that maint uses.
     #[must_use]
     pub fn below(&self, bound: u64) -> u64 {
         let wide = u128::from(self.next()) * u128::from(bound);
         u64::try_from(wide >> 64).unwrap_or(0)
     }
 
-    /// A duration between `base` and `base + percent` of it, so that many clients do not come at once.
+    /// Adds a random amount of up to `percent` percent to `base`, so that clients do not act in lockstep.
     #[must_use]
     pub fn jitter(&self, base: Duration, percent: u32) -> Duration {
         let span = base.saturating_mul(percent) / 100;
@@ -58,7 +58,7 @@ impl Rng {
         base.saturating_add(Duration::from_nanos(self.below(nanoseconds.saturating_add(1))))
     }
 
-    /// A random end of an object's name.
+    /// A random suffix for an object name.
     #[must_use]
     pub fn suffix(&self, length: usize) -> String {
         let count = SUFFIX_ALPHABET.len() as u64;

@@ -1,4 +1,4 @@
-//! Tasks that belong to somebody: a replica of maint owns all that it spawns, so that dropping it is a crash.
+//! Owned tasks. A replica owns every task that it spawns, so dropping the owner has the effect of a crash.
 
 #![expect(clippy::disallowed_methods, reason = "the one place that spawns")]
 
@@ -23,8 +23,8 @@ pub struct Tasks {
     pause: Pause,
 }
 
-/// Lets the tasks of an owner stand still and go on, as SIGSTOP and SIGCONT do with a process: time passes, timers run
-/// out, answers arrive, and nothing of it is seen until they go on.
+/// Pauses and resumes an owner's tasks, like SIGSTOP and SIGCONT. Time passes, timers expire and responses arrive, but
+/// the tasks see none of it until they resume.
 #[derive(Debug, Clone, Default)]
 pub struct Pause(Arc<Mutex<Paused>>);
 
@@ -39,12 +39,12 @@ impl Pause {
         update(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// From now on no task of the owner is polled. A poll that is under way goes on to its end.
+    /// Stops polling the owner's tasks. A poll in progress completes.
     pub fn pause(&self) {
         self.with(|state| state.paused = true);
     }
 
-    /// The tasks go on, in the order in which they were woken meanwhile.
+    /// Resumes the tasks in the order in which they were woken while paused.
     pub fn resume(&self) {
         let waiting = self.with(|state| {
             state.paused = false;
@@ -53,7 +53,7 @@ impl Pause {
         waiting.into_iter().for_each(Waker::wake);
     }
 
-    /// Whether they stand still; if so, `waker` is woken when they go on.
+    /// Whether the tasks are paused. If so, registers `waker` to be woken on resume.
     pub fn poll_paused(&self, waker: &Waker) -> bool {
         self.with(|state| {
             if state.paused && !state.waiting.iter().any(|known| known.will_wake(waker)) {
@@ -81,12 +81,12 @@ impl<F: Future> Future for Pausable<F> {
     }
 }
 
-/// The owner of all tasks that its [`Tasks`] spawn. Dropping it drops them where they stand.
+/// Owns all tasks spawned through its [`Tasks`]. Dropping it aborts them.
 #[derive(Debug)]
 pub struct TaskOwner(Tasks);
 
 impl TaskOwner {
-    /// An owner without tasks.
+    /// Creates an owner without tasks.
     pub(super) fn new() -> Self {
         Self(Tasks {
             tracker: TaskTracker::new(),
@@ -96,30 +96,29 @@ impl TaskOwner {
         })
     }
 
-    /// Lets the tasks stand still and go on.
+    /// Returns a handle that pauses and resumes the tasks.
     #[must_use]
     pub fn pause(&self) -> Pause {
         self.0.pause.clone()
     }
 
-    /// A handle to spawn with.
+    /// Returns a handle that spawns tasks.
     #[must_use]
     pub fn tasks(&self) -> Tasks {
         self.0.clone()
     }
 
-    /// Ends every task at the point it waits at, without any clean-up of its own, and waits until they are gone: what
-    /// a killed process leaves behind.
+    /// Aborts every task at its current await point, as if the process were killed, and waits until all are gone.
     pub async fn crash(self) {
         self.0.crash.cancel();
         self.0.tracker.close();
         self.0.tracker.wait().await;
     }
 
-    /// Asks every task to stop, and waits for them.
+    /// Signals every task to stop and waits for them.
     ///
     /// # Errors
-    /// If some are still at work after `limit`; they are dropped then.
+    /// If tasks are still running after `limit`. They are then aborted.
     pub async fn stop(self, clock: &Clock, limit: Duration) -> Result<(), TimedOut> {
         self.0.stop.cancel();
         self.0.tracker.close();
@@ -134,7 +133,7 @@ impl Drop for TaskOwner {
 }
 
 impl Tasks {
-    /// Spawns a task. Its handle answers `None` when the owner is gone before it ends.
+    /// Spawns a task. Its handle yields `None` if the owner is dropped before the task ends.
     pub fn spawn<F>(&self, future: F) -> JoinHandle<Option<F::Output>>
     where
         F: Future + Send + 'static,
@@ -145,13 +144,13 @@ impl Tasks {
         tokio::spawn(self.tracker.track_future(async move { crash.run_until_cancelled_owned(future).await }))
     }
 
-    /// Cancelled when the owner asks its tasks to stop. A child of it stops a part of them.
+    /// A token that is cancelled when the owner signals its tasks to stop. Use a child token to stop only some of them.
     #[must_use]
     pub fn stopping(&self) -> CancellationToken {
         self.stop.clone()
     }
 
-    /// How many are at work.
+    /// The number of running tasks.
     #[must_use]
     pub fn count(&self) -> usize {
         self.tracker.len()
@@ -172,7 +171,7 @@ mod tests {
         let (env, owner) = env();
         let alive = Arc::new(());
         let held = Arc::clone(&alive);
-        // The task holds a handle of its own owner, as every driver does: that must not keep it alive.
+        // Like every reconciler, the task holds a handle to its owner. That must not keep it alive.
         let inner = env.clone();
         let handle = env.tasks.spawn(async move {
             inner.clock.sleep(Duration::from_secs(60)).await;

@@ -1,4 +1,4 @@
-//! `/healthz`, `/readyz`, `/status` and `/metrics`: is this replica alive, and who leads. Every replica answers.
+//! The `/healthz`, `/readyz`, `/status` and `/metrics` endpoints, which every replica serves.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use crate::leader::Leadership;
 use crate::notify::Metrics;
 
-/// What health checks are answered from.
+/// The state behind the health endpoints.
 #[derive(Default)]
 pub struct Health {
     state: Mutex<HealthState>,
@@ -21,36 +21,36 @@ pub struct Health {
     metrics: Arc<Metrics>,
 }
 
-/// Something that `/status` shows as it is at that moment.
+/// Returns the current value of a `/status` field.
 pub type StatusProvider = Box<dyn Fn() -> Value + Send + Sync>;
 
 #[derive(Debug, Default, Clone)]
 struct HealthState {
-    /// Who leads, in words; none before anything is known.
+    /// A description of the current leader, or `None` until the Lease has been read.
     leadership: Option<String>,
 }
 
 impl Health {
-    /// Who leads, as this replica knows it.
+    /// Records this replica's view of the leadership.
     pub fn set_leadership(&self, leadership: &Leadership) {
         let description = match leadership {
             Leadership::Unknown => None,
             Leadership::Following { holder } => {
-                Some(holder.as_ref().map_or_else(|| "nobody leads".to_owned(), |holder| format!("{holder} leads")))
+                Some(holder.as_ref().map_or_else(|| "no leader".to_owned(), |holder| format!("{holder} is the leader")))
             }
-            Leadership::Leading(guard) => Some(format!("this replica leads (term {})", guard.term())),
-            Leadership::Lost(lost) => Some(format!("this replica led: {lost}")),
+            Leadership::Leading(guard) => Some(format!("this replica is the leader (term {})", guard.term())),
+            Leadership::Lost(lost) => Some(format!("this replica lost leadership: {lost}")),
             Leadership::Resigned => Some("resigned".to_owned()),
         };
         self.state.lock().unwrap_or_else(PoisonError::into_inner).leadership = description;
     }
 
-    /// Shows in `/status` what kured was answered; only the first call counts.
+    /// Adds the responses to kured to `/status`. Only the first call has an effect.
     pub fn set_kured_status(&self, provider: StatusProvider) {
         let _ = self.kured_queries.set(provider);
     }
 
-    /// What `/metrics` is answered from.
+    /// The metrics that `/metrics` serves.
     pub fn metrics(&self) -> Arc<Metrics> {
         Arc::clone(&self.metrics)
     }
@@ -70,11 +70,11 @@ pub fn health_routes(health: Arc<Health>) -> Router {
         .with_state(health)
 }
 
-/// Ready once the Lease could be read: then the API answers, and this replica can take over.
+/// The replica is ready once it has read the Lease, which shows that it can reach the API and take over.
 async fn ready(State(health): State<Arc<Health>>) -> (StatusCode, &'static str) {
     match health.state().leadership {
         Some(_) => (StatusCode::OK, "ok\n"),
-        None => (StatusCode::SERVICE_UNAVAILABLE, "the Lease could not be read yet\n"),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "the Lease has not been read yet\n"),
     }
 }
 
@@ -102,6 +102,6 @@ mod tests {
         assert_eq!(ready(State(Arc::clone(&health))).await.0, StatusCode::SERVICE_UNAVAILABLE);
         health.set_leadership(&Leadership::Following { holder: Some("maint-0_x".into()) });
         assert_eq!(ready(State(Arc::clone(&health))).await.0, StatusCode::OK);
-        assert_eq!(status(State(health)).await.0["leadership"], "maint-0_x leads");
+        assert_eq!(status(State(health)).await.0["leadership"], "maint-0_x is the leader");
     }
 }

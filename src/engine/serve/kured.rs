@@ -1,8 +1,9 @@
-//! kured asks before it reboots, and every replica answers: within a second, whatever else is slow or away.
+//! Responds to the query that kured sends before a reboot. Every replica responds within a second, even if its
+//! dependencies are slow or down.
 //!
-//! A no may come from memory, a go only from a look at the cluster in the same request; what is not ready in time is a
-//! no. A question changes nothing by itself: what is written because of it (a wish, a note in a record) is written
-//! beside the answer, through the port of requests, which needs no lease and can touch no node.
+//! A refusal may come from the cache, but a grant requires reading the cluster during the same request, and a timeout
+//! is a refusal. Writes that result from a query (a reboot request, an annotation) run in the background through
+//! `Requests`, which needs no lease and cannot cordon a node.
 
 mod cache;
 mod port;
@@ -35,24 +36,22 @@ pub use routes::{Peer, routes};
 
 use cache::{Admission, QueryCache};
 
-/// How long an answer may take. kured's client has no limit of its own, so that a late answer stops its ticks.
+/// The time limit for a response. kured's client has no timeout, so a late response would stall its loop.
 pub const BUDGET: Duration = Duration::from_millis(800);
-/// Part of it that a Prometheus behind us may take.
+/// The part of the budget that the upstream Prometheus may use.
 const ALERTS_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long kured's own metrics may take; they are asked beside the answer.
+/// The timeout for reading kured's own metrics, which happens in the background.
 const METRICS_TIMEOUT: Duration = Duration::from_millis(300);
-/// How long what is written because of a question may take.
+/// The timeout for the writes that result from a query.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Looks at the cluster at a time.
 const MAX_CONCURRENT_READS: usize = 32;
-/// Notes on their way at a time.
 const MAX_CONCURRENT_WRITES: usize = 8;
 /// Default of kured's `--metrics-port`.
 const METRICS_PORT: u16 = 8080;
-/// Longest name of a node: a DNS subdomain.
+/// The maximum length of a node name, which is a DNS subdomain.
 const NAME_LIMIT: usize = 253;
 
-/// Answers questions of kured.
+/// Handles kured's queries.
 pub struct QueryHandler<P, F> {
     port: P,
     fetch: F,
@@ -61,12 +60,12 @@ pub struct QueryHandler<P, F> {
     cache: Mutex<QueryCache>,
     read_permits: Semaphore,
     write_permits: Arc<Semaphore>,
-    /// A kured may drop alerts by name; so until the contrary was read.
+    /// Whether any kured may filter alerts by name. Assumed true until the DaemonSets have been read.
     filtered: AtomicBool,
 }
 
 impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
-    /// One for this process.
+    /// Creates the handler. A process needs only one.
     #[must_use]
     pub fn new(port: P, fetch: F, settings: Arc<Settings>, env: Env) -> Arc<Self> {
         Arc::new(Self {
@@ -81,13 +80,13 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         })
     }
 
-    /// Answers a question for a node that came from this address, within [`BUDGET`].
+    /// Responds within [`BUDGET`] to a query about `node` that came from the address `from`.
     pub async fn respond(self: &Arc<Self>, node: &str, from: Option<IpAddr>) -> Reply {
         let answer = self.decide(node, from).await;
         answer.reply(self.filtered.load(Ordering::Relaxed), self.env.clock.now())
     }
 
-    /// What each node was answered last, for people.
+    /// The last response for each node, for `/status`.
     #[must_use]
     pub fn status(&self) -> Value {
         self.cache().status()
@@ -95,37 +94,37 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
 
     async fn decide(self: &Arc<Self>, node: &str, from: Option<IpAddr>) -> QueryDecision {
         if !is_valid_node_name(node) {
-            return QueryDecision::error("the path names no node: is it /kured/$(KURED_NODE_ID)?");
+            return QueryDecision::error("invalid node name in the path: expected /kured/$(KURED_NODE_ID)");
         }
-        // Where a proxy stands between, its address is all that is known: a header could say anything.
+        // Only the peer address is used, even behind a proxy, because headers can be forged.
         let address = from.map(|address| address.to_canonical().to_string());
         let Ok(_permit) = self.read_permits.try_acquire() else {
-            return QueryDecision::deny(format!("too many questions at once to look at {node}"));
+            return QueryDecision::deny(format!("too many concurrent queries to check {node}"));
         };
         let started = self.env.clock.instant();
         if let Admission::Cached(answer) = self.cache().admit(node, address.as_deref(), started) {
             return answer;
         }
-        // Boxed, since the future of four lists at once is large.
+        // Boxed, because a future with four concurrent lists is large.
         let evaluated = self.env.clock.timeout(BUDGET, Box::pin(self.evaluate(node))).await;
         let at = (self.env.clock.now(), started);
         let Ok((answer, view)) = evaluated else {
-            let answer = QueryDecision::deny(format!("the API server did not answer in time for {node}"));
+            let answer = QueryDecision::deny(format!("the API server did not respond in time for {node}"));
             self.cache().store(node, &answer, None, at);
             return answer;
         };
         let existing = query::node_of(&view.facts, node).ok().map(|found| found.is_some());
         self.cache().store(node, &answer, existing, at);
         if answer == QueryDecision::Allow {
-            tracing::info!(node, address, "kured may reboot");
+            tracing::info!(node, address, "allowed kured to reboot");
         } else {
-            tracing::debug!(node, address, answer = answer.message(), "kured was refused");
+            tracing::debug!(node, address, answer = answer.message(), "refused kured's reboot");
         }
         self.spawn_write(node.to_owned(), address, answer.clone(), view);
         answer
     }
 
-    /// Looks at the cluster, and for a go at the Prometheus behind us too.
+    /// Reads the cluster and decides. Before a grant, also checks the upstream Prometheus.
     async fn evaluate(&self, node: &str) -> (QueryDecision, QuerySnapshot) {
         let view = self.port.snapshot(node).await;
         if matches!(view.facts.daemon_sets, Observation::Known { .. }) {
@@ -148,13 +147,13 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let mut answer = decide();
         if answer == QueryDecision::Allow {
             let alerts = self.alerts().await;
-            // The grant may have ended meanwhile.
+            // The grant may have expired in the meantime.
             answer = query::apply_alerts(decide(), &alerts);
         }
         (answer, view)
     }
 
-    /// Asked for each go and never before: nothing of it is kept.
+    /// Queries Prometheus before each grant. The result is never cached.
     async fn alerts(&self) -> Alerts {
         let base = self.settings.kured.prometheus.trim_end_matches('/');
         if base.is_empty() {
@@ -163,12 +162,12 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let url = format!("{base}/api/v1/query?query=ALERTS");
         match self.env.clock.timeout(ALERTS_TIMEOUT, self.fetch.get(&url)).await {
             Ok(Ok((status, body))) => Alerts::parse(status, &body, &self.settings.kured),
-            Ok(Err(why)) => Alerts::Failed(format!("Prometheus could not be asked: {why}")),
-            Err(late) => Alerts::Failed(format!("Prometheus could not be asked: {late}")),
+            Ok(Err(why)) => Alerts::Failed(format!("cannot query Prometheus: {why}")),
+            Err(late) => Alerts::Failed(format!("cannot query Prometheus: {late}")),
         }
     }
 
-    /// Writes what comes of a question beside the answer. Where too many are on their way it is left to the next one.
+    /// Records the query in the background. If too many writes are in progress, the next query records it instead.
     fn spawn_write(
         self: &Arc<Self>,
         node: String,
@@ -187,8 +186,8 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
             let written = this.write(&node, address.as_deref(), &answer, view);
             match clock.timeout(WRITE_TIMEOUT, written).await {
                 Ok(Ok(())) => {}
-                Ok(Err(why)) => tracing::info!(node, why, "did not note kured's question"),
-                Err(late) => tracing::info!(node, why = %late, "did not note kured's question"),
+                Ok(Err(why)) => tracing::info!(node, why, "cannot record kured's query"),
+                Err(late) => tracing::info!(node, why = %late, "cannot record kured's query"),
             }
             this.cache().end_write(&node);
         }));
@@ -233,7 +232,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         if request::is_confirmed(node, pods, source, None) {
             return true;
         }
-        // Only where it can still change the verdict.
+        // Read kured's metric only if it can change the result.
         request::is_confirmed(node, pods, source, Some(true))
             && request::is_confirmed(node, pods, source, self.fetch_reboot_required(&node.metadata.name, pods).await)
     }
@@ -243,12 +242,12 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let created = self.port.create_pending(&record).await.map_err(|error| error.to_string())?;
         if created {
             let name = record.metadata.name.as_deref().unwrap_or_default();
-            tracing::info!(node = node.metadata.name, record = name, "Wished, since kured asks");
+            tracing::info!(node = node.metadata.name, record = name, "created a reboot request from kured's query");
         }
         Ok(())
     }
 
-    /// kured's own metric, from the first of its pods that is Ready.
+    /// Reads `kured_reboot_required` from the first Ready kured pod.
     async fn fetch_reboot_required(&self, node: &str, pods: &[&Pod]) -> Option<bool> {
         let pod = pods.iter().find(|pod| pod.is_ready())?;
         let address: IpAddr = pod.ips.first()?.parse().ok()?;
@@ -264,8 +263,8 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
     }
 }
 
-/// A DNS subdomain (RFC 1123), which is what the API server takes for a node's name. What comes from a URL goes into
-/// selectors, so nothing else gets through.
+/// Whether `text` is a DNS subdomain (RFC 1123), as node names must be. The name comes from the URL and is used in
+/// selectors, so anything else is rejected.
 fn is_valid_node_name(text: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let label = |label: &str| {
@@ -276,5 +275,5 @@ fn is_valid_node_name(text: &str) -> bool {
     text.len() <= NAME_LIMIT && text.split('.').all(label)
 }
 
-/// Path under which kured asks; what follows the node is Prometheus' own.
+/// The path that kured queries. The part after the node name is Prometheus' query API.
 const PATH: &str = "/kured/{node}/api/v1/query";

@@ -1,7 +1,7 @@
-//! The listener: connections with limits, so that neither a slow sender nor a stop leaves one hanging.
+//! The HTTP listener, with limits that keep slow clients and shutdown from leaving connections hanging.
 //!
-//! A connection that is accepted and never answered stops a kured for ever, a closed one costs it a tick. So whatever
-//! cannot be served is closed at once, and everything is closed at the end.
+//! A connection that is accepted but gets no response stalls kured forever, while a closed one costs it only one
+//! period. Connections that cannot be served are therefore closed immediately, and all are closed on shutdown.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -20,24 +20,23 @@ use tower::ServiceExt as _;
 use super::kured::Peer;
 use crate::runtime::Env;
 
-/// Connections at a time; kured keeps one open for each node that waits. What comes beyond them is closed at once.
+/// The connection limit. kured keeps one connection open per waiting node. Further connections are closed immediately.
 const MAX_CONNECTIONS: usize = 4096;
-/// From the end of one request to the head of the next, and for a head to arrive. Not a round figure: a kured whose
-/// period it is would come just when its connection closes.
+/// The timeout for idle connections and for reading a request head. It is not a round number, because a kured with the
+/// same period would send its query just as the connection closes.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(47);
-/// How long a connection may live.
 const MAX_CONNECTION_AGE: Duration = Duration::from_secs(600);
-/// What is under way at the end may take so long.
+/// How long requests in progress may take when a connection shuts down.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
-/// Largest head of a request, in bytes.
+/// The maximum size of a request head in bytes.
 const HEAD_BYTES: usize = 16 * 1024;
-/// Wait after a connection that could not be accepted, such as for want of file descriptors.
+/// The delay after a failed accept, for example when file descriptors run out.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Answers until the tasks are asked to stop.
+/// Serves on `address` until shutdown.
 ///
 /// # Errors
-/// If the address cannot be listened on.
+/// If the address cannot be bound.
 pub async fn listen(env: Env, address: SocketAddr, router: Router) -> std::io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     tracing::info!(address = %listener.local_addr()?, "Listening");
@@ -45,7 +44,7 @@ pub async fn listen(env: Env, address: SocketAddr, router: Router) -> std::io::R
     Ok(())
 }
 
-/// Answers on a listener until the tasks are asked to stop.
+/// Serves on `listener` until shutdown.
 pub async fn accept(env: Env, listener: TcpListener, router: Router) {
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let stopping = env.tasks.stopping();
@@ -58,7 +57,7 @@ pub async fn accept(env: Env, listener: TcpListener, router: Router) {
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "could not accept a connection");
+                tracing::warn!(%error, "cannot accept a connection");
                 env.clock.sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             }
@@ -93,6 +92,6 @@ async fn serve(env: Env, stream: TcpStream, peer: Peer, router: Router) {
         _ = connection.as_mut() => return,
     }
     connection.as_mut().graceful_shutdown();
-    // Cut off by whoever is at the other end, or by us: either way it is closed.
+    // The connection is closed whether it ends or times out.
     let _ = env.clock.timeout(SHUTDOWN_TIMEOUT, connection).await;
 }

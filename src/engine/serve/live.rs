@@ -1,4 +1,4 @@
-//! A replica on a real cluster.
+//! Sets up and runs a replica against a real cluster.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,52 +20,51 @@ use crate::probe::ProbeServers;
 use crate::request::Requests;
 use crate::runtime::{Env, TaskOwner};
 
-/// How long a stop may take.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What the service is told.
+/// The options of the service.
 #[derive(Debug, Clone)]
 pub struct LiveOptions {
-    /// Which cluster.
+    /// How to reach the cluster.
     pub access: AccessOptions,
-    /// Where kured and health checks are answered.
+    /// The address that serves kured and health checks.
     pub listen: SocketAddr,
-    /// Name of our own pod.
+    /// The name of this replica's pod.
     pub pod: String,
-    /// Name of the node that it runs on, where known.
+    /// The name of this replica's node, if known.
     pub node: Option<String>,
 }
 
 /// The service could not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// The cluster cannot be asked.
-    #[error("{cause}\n  what helps: {}", cause.remedy())]
+    /// The cluster cannot be reached.
+    #[error("{cause}\n  hint: {}", cause.remedy())]
     Client {
-        /// Why.
+        /// The cause.
         #[from]
         cause: ClientError,
     },
-    /// A receiver is not configured in full.
+    /// A notification receiver is not fully configured.
     #[error(transparent)]
     Notify(#[from] NotifyError),
-    /// The election's settings make no sense.
+    /// The leader election settings are invalid.
     #[error(transparent)]
     Election(#[from] ElectionError),
-    /// The address of the health checks is taken.
+    /// The listen address cannot be bound.
     #[error("cannot listen on {address}: {error}")]
     Listen {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The cause.
         error: std::io::Error,
     },
-    /// The CRDs are not there.
-    #[error("the resource {RECORDS} is not there\n  what helps: maint crds | kubectl apply -f -")]
+    /// The CRDs are not installed.
+    #[error("the resource {RECORDS} is not installed\n  hint: maint crds | kubectl apply -f -")]
     NoCrds,
 }
 
-/// Serves until the lease is lost or `stop` ends.
+/// Serves until the lease is lost or `stop` completes.
 ///
 /// # Errors
 /// If the service cannot start.
@@ -80,7 +79,7 @@ pub async fn serve(
     let access = Access::load(&options.access).await?;
     let endpoints = api_endpoints(&env, &access, &settings).await?;
     let handler = {
-        // A rotation of its own: a look that is given up in time must not move the driver's requests to another way.
+        // A separate failover client, so that a query that times out does not move the reconciler to another endpoint.
         let call =
             Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
         let (clock, namespace) = (env.clock.clone(), settings.namespace.clone());
@@ -137,7 +136,7 @@ pub async fn serve(
         ended = running => ended.ok().flatten().unwrap_or(Ok(ReplicaEnd::ElectionFailed)),
         () = &mut stop => {
             if owner.stop(&clock, SHUTDOWN_TIMEOUT).await.is_err() {
-                tracing::warn!("tasks were still at work at the end");
+                tracing::warn!("tasks were still running at shutdown");
             }
             return Ok(ReplicaEnd::Stopped(None));
         }
@@ -145,7 +144,7 @@ pub async fn serve(
     Ok(ended?)
 }
 
-/// Ticks until the tasks are asked to stop; none where they do not start, since nothing depends on them.
+/// Starts the ticks and stops them on shutdown. Returns `None` if they fail to start, because they are optional.
 async fn ticks(env: &Env) -> Option<Arc<Notify>> {
     let wake = Arc::new(Notify::new());
     match Ticks::start(Arc::clone(&wake)).await {
@@ -158,16 +157,16 @@ async fn ticks(env: &Env) -> Option<Arc<Notify>> {
             Some(wake)
         }
         Err(error) => {
-            tracing::warn!(category = error.category(), %error, "the controller looks by its own clock only");
+            tracing::warn!(category = error.category(), %error, "continuing without ticks; the controller uses its own timer");
             None
         }
     }
 }
 
-/// A way to the API: the configured server (none), or one API server's own address.
+/// An API endpoint: the configured server (`None`) or the address of one API server.
 type ApiEndpoint = Option<String>;
 
-/// The configured server first, then every API server at its own address.
+/// Returns the configured server, followed by the address of each API server.
 async fn api_endpoints(env: &Env, access: &Access, settings: &Arc<Settings>) -> Result<Vec<ApiEndpoint>, ServeError> {
     let client = access.client()?;
     let observer = Observer::new(
@@ -185,8 +184,10 @@ async fn api_endpoints(env: &Env, access: &Access, settings: &Arc<Settings>) -> 
     let mut endpoints: Vec<ApiEndpoint> = vec![None];
     match expected(&facts, settings) {
         Ok(servers) => endpoints.extend(servers.into_iter().filter_map(|server| server.address).map(Some)),
-        // The configured server alone will do; it is the one that every tool uses.
-        Err((kind, detail)) => tracing::warn!(%kind, detail, "only the configured server is known"),
+        // The configured server is sufficient, as it is for other clients.
+        Err((kind, detail)) => {
+            tracing::warn!(%kind, detail, "cannot discover the API servers; using only the configured server")
+        }
     }
     Ok(endpoints)
 }

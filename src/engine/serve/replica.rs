@@ -1,4 +1,4 @@
-//! One replica, whatever its world is made of: a cluster, or one in memory.
+//! One replica of the service, running against a real or a simulated cluster.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,53 +24,53 @@ use crate::notify::{EventSink, Events, Metrics, NotificationSender, start_delive
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Env;
 
-/// How long giving the Lease up may take at the end.
+/// The timeout for releasing the Lease.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a leader that lost the API tries to say so before it exits.
+/// How long a leader that lost the API tries to send notifications before it exits.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a follower looks whether a run on its own node is over.
+/// How often a follower checks for an active run on its own node.
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// A leader that got the Lease back while it left it to others does not hand over again for so long, in seconds.
+/// How many seconds a leader waits before the next hand-over if no other replica took the Lease.
 const HAND_OVER_PAUSE: i64 = 600;
 
-/// A replica and its world.
+/// A replica and its dependencies.
 pub struct Replica<O, F, R, L, P> {
     /// Time, tasks, randomness.
     pub env: Env,
     /// The settings.
     pub settings: Arc<Settings>,
-    /// Facts, fenced writes, records.
+    /// Access to facts, fenced writes and Maintenances.
     pub ports: Arc<Ports<O, F, R>>,
     /// The Lease.
     pub lease: L,
-    /// The watches that wake; none where nothing can be watched.
+    /// Watches that wake the controller, if available.
     pub watches: Option<Arc<dyn Watches>>,
-    /// Reports of windows, post-checks and sweeps; none where nobody makes them.
+    /// Stores the reports of windows, post-checks and sweeps. `None` disables reports.
     pub reports: Option<Arc<dyn Reports>>,
-    /// Posts Events while it leads; none where nobody takes them.
+    /// Posts Events while this replica is the leader. `None` disables Events.
     pub events: Option<Arc<dyn EventSink>>,
-    /// Wakes the controller now and then; none where only its own clock does.
+    /// Wakes the controller periodically. With `None` the controller relies on its own timer.
     pub ticks: Option<Arc<Notify>>,
-    /// Receivers of messages.
+    /// The notification receivers.
     pub receivers: Vec<P>,
-    /// Name of our own pod, or of this process.
+    /// The name of this replica's pod or process.
     pub pod: String,
-    /// The node that our own pod runs on, where known.
+    /// The node that this replica runs on, if known.
     pub node: Option<String>,
-    /// What health checks are answered from.
+    /// The state behind the health endpoints.
     pub health: Arc<Health>,
 }
 
-/// How a replica ended. The process ends with it: what it still had on its way must not outlive its lease.
+/// Why a replica ended. The process exits with it, so that no request in progress outlives the lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaEnd {
     /// The lease was lost.
     Lost(Lost),
-    /// A record carries a higher term than ours.
+    /// A Maintenance has a higher term than this replica's.
     Overtaken,
-    /// It was asked to stop; the Lease was given up, or runs out by itself.
+    /// The replica was shut down. The Lease was released or is left to expire.
     Stopped(Option<Release>),
-    /// The election's task is gone.
+    /// The leader election task ended unexpectedly.
     ElectionFailed,
 }
 
@@ -82,10 +82,10 @@ where
     L: LeaseStore,
     P: NotificationSender,
 {
-    /// Runs until the lease is lost, or the tasks are asked to stop.
+    /// Runs until the lease is lost or the replica is shut down.
     ///
     /// # Errors
-    /// If the election's settings make no sense.
+    /// If the leader election settings are invalid.
     pub async fn run(self) -> Result<ReplicaEnd, ElectionError> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
         let names = receivers.iter().map(|receiver| receiver.name().to_owned()).collect();
@@ -144,7 +144,7 @@ where
     }
 }
 
-/// What a leader works with.
+/// The dependencies of the leader's tasks.
 struct LeaderContext<O, F, R> {
     env: Env,
     settings: Arc<Settings>,
@@ -163,7 +163,7 @@ where
     F: Fenced + 'static,
     R: Records + RebootRequests + 'static,
 {
-    /// Leads; when it ends, nothing that rests on the lease is at work any more.
+    /// Runs the leader's tasks. When this returns, no task that depends on the lease is still running.
     async fn lead(&self, guard: &LeaseGuard, placement: Option<LeaderPlacement>) -> ControllerEnd {
         let (events, event_task) = match self.events.clone() {
             Some(poster) => {
@@ -207,7 +207,7 @@ where
     async fn notify_api_lost(&self, guard: &LeaseGuard) {
         let (Some(since), clock) = (guard.availability().failing_since, &self.env.clock) else { return };
         if let Err(error) = clock.timeout(NOTIFY_TIMEOUT, self.dispatcher.notify_api_lost(since, clock.now())).await {
-            tracing::warn!(%error, "could not notify every receiver of the API outage");
+            tracing::warn!(%error, "cannot notify every receiver of the API outage");
         }
     }
 
@@ -233,22 +233,22 @@ where
     }
 }
 
-/// Our own seat. Who got the Lease back because nobody else took it tries again only after a while.
+/// Describes the leader's placement. A leader that reacquired the Lease after a hand-over waits before it tries again.
 fn own_placement(node: String, reacquired: bool, now: Timestamp) -> LeaderPlacement {
     let pause = SignedDuration::from_secs(if reacquired { HAND_OVER_PAUSE } else { 0 });
     LeaderPlacement { node, hand_over_from: now.checked_add(pause).unwrap_or(Timestamp::MAX) }
 }
 
-/// Gives the Lease up and leaves it to others; one that nobody renews is taken all the same.
+/// Releases the Lease and leaves it to other replicas. This replica still takes a Lease that no other replica renews.
 async fn hand_over(env: &Env, candidacy: &Candidacy) -> bool {
     let abstaining = candidacy.abstain(true).await.is_ok();
     let released = env.clock.timeout(RESIGN_TIMEOUT, candidacy.release()).await;
-    tracing::info!(?released, "handed over: a run on our own node needs another leader");
+    tracing::info!(?released, "released the Lease: a run on this replica's node needs another leader");
     abstaining
 }
 
-/// Leaves a released Lease to others while a run on our own node is not over. Where the records cannot be read it stays
-/// as it is.
+/// Leaves a released Lease to other replicas while a run on this replica's node is active. Keeps the previous state if
+/// the Maintenances cannot be read.
 async fn update_abstention<O, F, R: Records>(
     ports: &Ports<O, F, R>,
     candidacy: &Candidacy,
@@ -263,15 +263,15 @@ async fn update_abstention<O, F, R: Records>(
     now
 }
 
-/// A deleted Lease would begin at a low term again; records and the leader's memory know better. Where they cannot be
-/// read yet, the fence of each record still holds: a leader with a lower term finds itself overtaken.
+/// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms
+/// cannot be read, each Maintenance's fence still rejects a leader with a lower term.
 async fn restore_term<O: Observe, F, R: Records>(ports: &Ports<O, F, R>, settings: &Settings, candidacy: &Candidacy) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
     let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
     let in_records = match ports.records.list(true).await {
         Ok(records) => records.iter().filter_map(|record| record.status.as_ref()).map(|status| status.term).max(),
         Err(error) => {
-            tracing::warn!(%error, "could not read the terms in records");
+            tracing::warn!(%error, "cannot read the terms of the Maintenances");
             None
         }
     };

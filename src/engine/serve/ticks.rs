@@ -1,9 +1,9 @@
-//! Ticks that say "look again", by tokio-cron-scheduler: the only file that knows it.
+//! Periodic ticks that wake the controller. This is the only module that uses tokio-cron-scheduler.
 //!
-//! It reads the real clock twice a second, turns a zone into the offset of the day on which a job was made, loses the
-//! ticks of a time in which it did not run, and lets jobs overlap. None of that matters here: the schedule is in UTC,
-//! a tick only wakes, and whoever is woken judges the instant anew by [`maint_core::windows`]. Without any tick the
-//! controller looks as often by itself. Ticks that come while one is waiting are one tick.
+//! That crate polls the real clock twice a second, fixes a time zone's offset when a job is created, drops missed ticks
+//! and lets jobs overlap. None of this matters here, because the schedule is in UTC and the controller evaluates
+//! [`maint_core::windows`] itself when it wakes. Pending ticks are merged, and without ticks the controller checks just
+//! as often.
 
 use std::sync::Arc;
 
@@ -12,16 +12,16 @@ use tokio_cron_scheduler::{Job, JobScheduler, JobSchedulerError};
 
 /// Every half minute, in UTC: second, minute, hour, day, month, weekday.
 const EVERY_30_SECONDS: &str = "0,30 * * * * *";
-/// Messages that the scheduler's parts may have on their way to each other. One job needs few.
+/// The capacity of the scheduler's internal channels. A single job needs little.
 const CHANNEL_SIZE: usize = 16;
 
 /// Ticks could not be started.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("the scheduler of ticks did not start: {0}")]
+#[error("cannot start the tick scheduler: {0}")]
 pub struct TickError(#[from] JobSchedulerError);
 
 impl TickError {
-    /// Label of metrics and Events.
+    /// The label for metrics and Events.
     #[must_use]
     pub const fn category(&self) -> &'static str {
         "ticks"
@@ -32,10 +32,10 @@ impl TickError {
 pub struct Ticks(JobScheduler);
 
 impl Ticks {
-    /// Starts ticks that wake, in production only: they follow the real clock and never a simulated one.
+    /// Starts the ticks. For production only, because they follow the real clock.
     ///
     /// # Errors
-    /// If the scheduler does not start. Nothing depends on it: whoever called goes on without.
+    /// If the scheduler does not start. The caller can continue without ticks.
     pub async fn start(wake: Arc<Notify>) -> Result<Self, TickError> {
         Self::with_schedule(EVERY_30_SECONDS, wake).await
     }
@@ -47,10 +47,10 @@ impl Ticks {
         Ok(Self(scheduler))
     }
 
-    /// Ends the ticks within a second. A job that is just at work goes on; it only wakes.
+    /// Stops the ticks within a second. A job that is already running completes.
     pub async fn stop(mut self) {
         if let Err(error) = self.0.shutdown().await {
-            tracing::debug!(%error, "the scheduler of ticks did not stop");
+            tracing::debug!(%error, "cannot stop the tick scheduler");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Deletion: preconditions, finalizers, and the grace of pods.
+//! Deletion: preconditions, finalizers and pod grace periods.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::kinds::Kind;
 use super::object::At as _;
 use super::{Context, ObjectKey, Store, object};
 
-/// `DeleteOptions`, as far as they are used.
+/// The supported subset of `DeleteOptions`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeleteOptions {
     /// `gracePeriodSeconds`
@@ -24,7 +24,7 @@ pub struct DeleteOptions {
 }
 
 impl DeleteOptions {
-    /// From a body, or from `deleteOptions` of an Eviction.
+    /// Parses a request body or the `deleteOptions` of an Eviction.
     #[must_use]
     pub fn of(value: Option<&Value>) -> Self {
         let Some(value) = value else { return Self::default() };
@@ -38,10 +38,10 @@ impl DeleteOptions {
         }
     }
 
-    /// Compares the preconditions with an object.
+    /// Checks the preconditions against an object.
     ///
     /// # Errors
-    /// 409 if one of them does not hold.
+    /// 409 if a precondition fails.
     pub fn check(&self, kind: &Kind, object: &Value) -> Result<(), StatusError> {
         let name = object::name(object);
         if let Some(uid) = &self.uid
@@ -64,17 +64,17 @@ impl DeleteOptions {
     }
 }
 
-/// What a deletion came to.
+/// The result of a deletion.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Deleted {
-    /// Gone; the last state.
+    /// The object was removed. Contains its last state.
     Gone(Arc<Value>),
-    /// Marked; a finalizer or its grace keeps it.
+    /// The object is marked for deletion, pending a finalizer or its grace period.
     Marked(Arc<Value>),
 }
 
 impl Deleted {
-    /// The object as it was left.
+    /// The last state of the object.
     #[must_use]
     pub const fn object(&self) -> &Arc<Value> {
         match self {
@@ -87,7 +87,7 @@ impl Store {
     /// Deletes an object.
     ///
     /// # Errors
-    /// 404, or 409 if a precondition does not hold.
+    /// 404, or 409 if a precondition fails.
     pub fn delete(
         &mut self,
         kind: &Kind,
@@ -107,7 +107,7 @@ impl Store {
         if grace == 0 && !object::has_finalizers(&old) {
             return self.purge(&key).map(Deleted::Gone);
         }
-        // A second deletion only ever shortens the grace.
+        // A second deletion can only shorten the grace period.
         if object::is_deleting(&old) && marked.is_none_or(|marked| marked <= grace) {
             return Ok(Deleted::Marked(old));
         }
@@ -124,7 +124,8 @@ impl Store {
     }
 }
 
-/// Only pods have a grace; one that is on no node, or has ended, has none (`podStrategy.CheckGracefulDelete`).
+/// The grace period in seconds. Only scheduled pods that have not finished have one
+/// (`podStrategy.CheckGracefulDelete`).
 fn grace(kind: &Kind, object: &Value, options: &DeleteOptions) -> i64 {
     if !(kind.group.is_empty() && kind.resource == "pods") {
         return 0;

@@ -1,4 +1,4 @@
-//! What the API server says of itself: its version, its groups, and what is in them.
+//! API discovery: the server version, API groups and their resources.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use super::error::StatusError;
 use super::kinds::{Kind, Kinds};
 use super::request::ServerResponse;
 
-/// Answers a path that names no resource.
+/// Responds to a request for a non-resource path.
 pub(super) fn respond(kinds: &Kinds, path: &str) -> ServerResponse {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     let groups = || {
@@ -75,7 +75,7 @@ fn resources(kinds: &Kinds, group: &str, version: &str) -> ServerResponse {
     )
 }
 
-/// The name that people type.
+/// The kubectl short name of a kind.
 fn short_name(kind: &Kind) -> Option<&'static str> {
     let short = match (kind.group.as_str(), kind.resource.as_str()) {
         ("", "nodes") => "no",

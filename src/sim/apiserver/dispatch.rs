@@ -1,4 +1,4 @@
-//! From a request to an answer of the store. Neither knows about connections, faults or time.
+//! Dispatches a request to the store and builds the response. Connections, faults and delays are handled elsewhere.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,32 +18,32 @@ use super::select::{Fields, Labels, selectable};
 use super::watch::WatchRequest;
 use super::{Context, ListOptions, Listing, Part, Store, object, table};
 
-/// What one API server sees.
+/// One API server's view of the store.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerView {
-    /// Time now.
+    /// The current time.
     pub now: Timestamp,
-    /// The revision at which its cache stands still: what reads with `resourceVersion=0` and watches see.
+    /// The revision at which its watch cache is frozen. Applies to watches and to reads with `resourceVersion=0`.
     pub cached_at: Option<u64>,
-    /// The revision that every read sees, also one that asks for the most recent state. A real server cannot do
-    /// this; it stands for a client that was answered from an old cache.
+    /// The revision that every read sees, including consistent reads. A real server cannot do this; it models a client
+    /// that reads from a stale cache.
     pub read_at: Option<u64>,
 }
 
-/// What a request came to, before it is text.
+/// The result of a request, before serialization.
 #[derive(Debug)]
 pub enum Dispatched {
-    /// An object, and the code of the answer.
+    /// A status code and an object.
     Object(u16, Arc<Value>),
-    /// A `Status` of success with these details, and the code of the answer.
+    /// A status code and the details of a successful `Status`.
     Success(u16, Value),
     /// A page of a list.
     List(Kind, Listing),
-    /// A watch begins.
+    /// A watch to start.
     Watch(Box<WatchRequest>),
 }
 
-/// Answers a request on the store.
+/// Executes a request and serializes the response.
 pub fn respond(store: &mut Store, request: &Request, view: &ServerView) -> ServerResponse {
     if request.target == Target::Path {
         return discovery::respond(store.kinds(), &request.path);
@@ -61,10 +61,10 @@ pub fn respond(store: &mut Store, request: &Request, view: &ServerView) -> Serve
     }
 }
 
-/// Does what a request asks for.
+/// Executes a request.
 ///
 /// # Errors
-/// As the API server refuses it, and how long that takes.
+/// The API server's error, and the delay before it responds.
 pub fn perform(store: &mut Store, request: &Request, view: &ServerView) -> Result<Dispatched, EvictionRefused> {
     let Target::Resource { group, version, resource, namespace, name, subresource, .. } = &request.target else {
         return Err(StatusError::UnknownPath.into());
@@ -118,7 +118,7 @@ impl Call<'_> {
         Ok((labels, Fields::parse(self.request.parameter("fieldSelector"), offered)?))
     }
 
-    /// The revision that a read sees; none is the newest.
+    /// The revision that a read sees; `None` means the latest.
     fn read_at(&self) -> Result<Option<u64>, StatusError> {
         match self.request.parameter("resourceVersion") {
             "" => Ok(self.view.read_at),
@@ -128,7 +128,7 @@ impl Call<'_> {
                 if self.request.parameter("resourceVersionMatch") == "Exact" {
                     return Ok(Some(requested));
                 }
-                // Not older than asked: the cache if it is new enough, else the newest state.
+                // `NotOlderThan`: use the cache if it is recent enough, otherwise the latest state.
                 Ok(self.view.read_at.or(self.view.cached_at).filter(|cached| *cached >= requested))
             }
         }
@@ -174,7 +174,7 @@ impl Call<'_> {
             from,
             bookmarks: matches!(self.request.parameter("allowWatchBookmarks"), "1" | "true"),
             as_table: self.request.as_table,
-            // The real server draws 30 to 60 minutes.
+            // The real server picks a random timeout of 30 to 60 minutes.
             timeout: Duration::from_secs(timeout.unwrap_or(1800)),
         };
         Ok(Dispatched::Watch(Box::new(watch)))
@@ -246,7 +246,7 @@ fn parse_revision(text: &str) -> Result<u64, StatusError> {
     })
 }
 
-/// The items of a built-in kind carry neither `kind` nor `apiVersion` in a list; those of a custom one do.
+/// A list item of a built-in kind. Unlike those of custom kinds, it omits `kind` and `apiVersion`.
 struct ListItem<'a>(&'a Arc<Value>);
 
 impl serde::Serialize for ListItem<'_> {
@@ -260,7 +260,7 @@ impl serde::Serialize for ListItem<'_> {
     }
 }
 
-/// A list as a document.
+/// Renders a list as JSON.
 pub(crate) fn list_document(kind: &Kind, listing: &Listing) -> Value {
     let items: Vec<Value> = listing
         .items

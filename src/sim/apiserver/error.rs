@@ -1,10 +1,10 @@
-//! Refusals in the words of the real API server: a `Status` object, or the plain text of an unknown path.
+//! Error responses, worded like those of the real API server: a `Status` object or plain text.
 
 use serde_json::{Map, Value, json};
 
 use super::kinds::Kind;
 
-/// A refusal.
+/// An error response.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum StatusError {
     /// A `Status` object.
@@ -12,7 +12,7 @@ pub enum StatusError {
     Status {
         /// HTTP code.
         code: u16,
-        /// `reason`; empty where the real one writes none.
+        /// `reason`; empty where the real server omits it.
         reason: &'static str,
         /// `message`
         message: String,
@@ -22,13 +22,13 @@ pub enum StatusError {
     /// `404 page not found` as text/plain: no such group, version or resource.
     #[error("404 page not found")]
     UnknownPath,
-    /// 429 as text/plain, with Retry-After: the server sheds load (priority and fairness), before it looked at anything.
+    /// 429 as text/plain with Retry-After. API Priority and Fairness rejected the request before it was processed.
     #[error("Too many requests, please try again later.")]
     Overloaded,
 }
 
 impl StatusError {
-    /// A refusal without details.
+    /// An error without details.
     #[must_use]
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self::Status { code, reason, message: message.into(), details: Map::new() }
@@ -44,13 +44,13 @@ impl StatusError {
         Self::Status { code, reason, message, details }
     }
 
-    /// 404 of a missing object.
+    /// 404 for a missing object.
     #[must_use]
     pub fn not_found(kind: &Kind, name: &str) -> Self {
         Self::of(kind, name, 404, "NotFound", format!("{} \"{name}\" not found", kind.qualified()))
     }
 
-    /// 409 of a create.
+    /// 409 for a create whose name is taken.
     #[must_use]
     pub fn already_exists(kind: &Kind, name: &str, deleting: bool) -> Self {
         let prefix = if deleting { "object is being deleted: " } else { "" };
@@ -58,21 +58,21 @@ impl StatusError {
         Self::of(kind, name, 409, "AlreadyExists", message)
     }
 
-    /// 409 of a lost race.
+    /// 409 for a conflicting write.
     #[must_use]
     pub fn conflict(kind: &Kind, name: &str, why: &str) -> Self {
         let message = format!("Operation cannot be fulfilled on {} \"{name}\": {why}", kind.qualified());
         Self::of(kind, name, 409, "Conflict", message)
     }
 
-    /// 409 of a stale resourceVersion.
+    /// 409 for a stale resourceVersion.
     #[must_use]
     pub fn stale(kind: &Kind, name: &str) -> Self {
         let why = "the object has been modified; please apply your changes to the latest version and try again";
         Self::conflict(kind, name, why)
     }
 
-    /// 422 of one field.
+    /// 422 for an invalid field.
     #[must_use]
     pub fn invalid(kind: &Kind, name: &str, field: &str, why: &str) -> Self {
         let message = format!("{} \"{name}\" is invalid: {field}: {why}", kind.qualified_kind());
@@ -85,19 +85,19 @@ impl StatusError {
         refusal
     }
 
-    /// 422 of a JSON patch that does not apply: one generic text for every cause (measured on 1.34.4).
+    /// 422 for a JSON patch that does not apply. kube-apiserver 1.34.4 uses one generic message for every cause.
     #[must_use]
     pub fn patch_failed() -> Self {
         Self::new(422, "Invalid", "the server rejected our request due to an error in our request")
     }
 
-    /// 404 of a path that a built-in group does not have; an unknown group answers in plain text instead.
+    /// 404 for an unknown path in a built-in group. An unknown group gets plain text instead.
     #[must_use]
     pub fn no_such_resource() -> Self {
         Self::new(404, "NotFound", "the server could not find the requested resource")
     }
 
-    /// 422 of an update without resourceVersion, where the kind demands one; it names the resource, not the kind.
+    /// 422 for an update without a required resourceVersion. The message names the resource, not the kind.
     #[must_use]
     pub fn revision_required(kind: &Kind, name: &str) -> Self {
         let why = "Invalid value: 0: must be specified for an update";
@@ -116,13 +116,13 @@ impl StatusError {
         Self::new(400, "BadRequest", message)
     }
 
-    /// 410 of a revision that is no longer kept.
+    /// 410 for a compacted revision.
     #[must_use]
     pub fn expired(asked: u64, oldest: u64) -> Self {
         Self::new(410, "Expired", format!("too old resource version: {asked} ({oldest})"))
     }
 
-    /// 403 of whatever is created in a namespace that ends (`NamespaceLifecycle`).
+    /// 403 for a create in a terminating namespace (`NamespaceLifecycle`).
     #[must_use]
     pub fn namespace_terminating(kind: &Kind, name: &str, namespace: &str) -> Self {
         let why = format!("unable to create new content in namespace {namespace} because it is being terminated");
@@ -136,7 +136,7 @@ impl StatusError {
         refusal
     }
 
-    /// 403 of a budget that is in no state to be spent; it names the resource in the singular.
+    /// 403 for a PodDisruptionBudget with an invalid status. The message names the resource in the singular.
     #[must_use]
     pub fn budget_forbidden(name: &str, why: &str) -> Self {
         let message = format!("poddisruptionbudget.policy \"{name}\" is forbidden: {why}");
@@ -149,7 +149,7 @@ impl StatusError {
         refusal
     }
 
-    /// 429 of a budget; `retry_after` only while the controller has not caught up.
+    /// 429 from a PodDisruptionBudget. `retry_after` is nonzero only while the controller has not caught up.
     #[must_use]
     pub fn budget(cause: &str, retry_after: u64) -> Self {
         let mut details = Map::new();
@@ -165,7 +165,7 @@ impl StatusError {
         }
     }
 
-    /// 429 without a budget's cause, to be tried again after a second.
+    /// 429 that is not caused by a budget, with a retry after one second.
     #[must_use]
     pub fn throttled(message: &str) -> Self {
         let mut refusal = Self::new(429, "TooManyRequests", message);
@@ -185,7 +185,7 @@ impl StatusError {
         }
     }
 
-    /// The seconds of `details.retryAfterSeconds`, which the real server repeats as header `Retry-After`.
+    /// `details.retryAfterSeconds`, which the real server also sends as the `Retry-After` header.
     #[must_use]
     pub fn retry_after(&self) -> Option<u64> {
         match self {
@@ -195,7 +195,7 @@ impl StatusError {
         }
     }
 
-    /// The body, or none for the plain text.
+    /// The JSON body; `None` for plain-text errors.
     #[must_use]
     pub fn body(&self) -> Option<Value> {
         let Self::Status { code, reason, message, details } = self else { return None };

@@ -1,5 +1,5 @@
-//! `pods/eviction`: the arithmetic of disruption budgets, in the order of the real server (1.34.4; a cause of 429 in
-//! the words of 1.36, which also names a failed sync and a budget that is spent).
+//! The `pods/eviction` subresource. Disruption budgets are checked in the same order as in kube-apiserver 1.34.4. The
+//! causes of a 429 use the wording of 1.36, which also reports a failed sync and an exhausted budget.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use super::select::Labels;
 use super::webhook::EvictionReview;
 use super::{Context, ObjectKey, Store, object};
 
-/// The answer of an eviction that was refused, and how long the real server takes to give it.
+/// A rejected eviction, and how long the real server takes to respond.
 #[derive(Debug, Clone, PartialEq)]
 pub struct EvictionRefused {
-    /// The answer.
+    /// The error response.
     pub error: StatusError,
-    /// 20 tries of 500 ms before the 409 of a pod whose budgets are not asked (measured: 9.99 s), else zero.
+    /// Zero, except for a 409 on a pod that bypasses budgets: 20 attempts 500 ms apart (measured: 9.99 s).
     pub delay: Duration,
 }
 
@@ -33,10 +33,10 @@ impl From<StatusError> for EvictionRefused {
 const MAX_DISRUPTED_PODS: usize = 2000;
 
 impl Store {
-    /// Evicts a pod. Admission comes first: a namespace that ends refuses also for a pod that is gone.
+    /// Evicts a pod. Admission runs first, so a terminating namespace rejects even the eviction of a missing pod.
     ///
     /// # Errors
-    /// 400, 403, 404, 409, 429 or 500 as in the table of the eviction API, and whatever a webhook says.
+    /// 400, 403, 404, 409, 429 or 500 as in the Eviction API, or a webhook's error.
     pub fn evict(
         &mut self,
         namespace: &str,
@@ -84,7 +84,8 @@ impl Store {
         Ok(())
     }
 
-    /// Budgets first, preconditions after them: a stale uid gets its 409 when the budget is spent already (measured).
+    /// Checks budgets before preconditions, like the real server. A stale UID consumes a disruption before it gets its
+    /// 409.
     fn check_budgets(
         &mut self,
         kind: &Kind,
@@ -100,8 +101,8 @@ impl Store {
                     self.consume_disruption(budget, pod, dry_run, context)?;
                     return options.check(kind, pod);
                 }
-                // The pod must still be what it was when it was found free; a client that named no resourceVersion is
-                // told to come again, whatever precondition failed.
+                // The pod must not have changed since it was found exempt. A client that sent no resourceVersion is
+                // asked to retry, whichever precondition failed.
                 options.check(kind, pod).map_err(|refusal| match options.revision {
                     None => StatusError::budget(&still_processing_message(object::name(budget)), 10),
                     Some(_) => refusal,
@@ -125,7 +126,7 @@ impl Store {
             .collect()
     }
 
-    /// Asks the one budget of a pod; takes one disruption from it where it counts.
+    /// Checks the pod's budget and, unless this is a dry run, consumes one disruption.
     fn consume_disruption(
         &mut self,
         budget: &Arc<Value>,
@@ -170,7 +171,7 @@ impl Store {
     }
 }
 
-/// Whether an unready pod goes without its budget: it counts towards nothing that the budget keeps.
+/// Whether the budget's `unhealthyPodEvictionPolicy` exempts an unready pod.
 fn is_exempt(budget: &Value, pod: &Value) -> bool {
     let number = |pointer: &str| budget.at(pointer).and_then(Value::as_i64).unwrap_or(0);
     let (healthy, desired) = (number("/status/currentHealthy"), number("/status/desiredHealthy"));
@@ -180,7 +181,7 @@ fn is_exempt(budget: &Value, pod: &Value) -> bool {
     match object::text(budget, "/spec/unhealthyPodEvictionPolicy") {
         "AlwaysAllow" => true,
         "" | "IfHealthyBudget" => healthy >= desired && desired > 0,
-        // A policy that this version does not know refuses, as the API's text says.
+        // The API specifies that an unknown policy disallows the eviction.
         _ => false,
     }
 }
@@ -189,7 +190,7 @@ fn still_processing_message(budget: &str) -> String {
     format!("The disruption budget {budget} is still being processed by the server.")
 }
 
-/// Why a budget lets nobody go.
+/// Explains why a budget allows no disruptions.
 fn exhausted_message(budget: &Value, healthy: i64, desired: i64) -> String {
     let name = object::name(budget);
     let no = format!("The disruption budget {name} does not allow evicting pods currently");
@@ -203,13 +204,12 @@ fn exhausted_message(budget: &Value, healthy: i64, desired: i64) -> String {
     no
 }
 
-/// Ended, pending and terminating pods are no disruption (`canIgnorePDB`).
+/// Evicting a finished, pending or terminating pod is not a disruption (`canIgnorePDB`).
 fn ignores_budgets(pod: &Value) -> bool {
     object::is_deleting(pod) || matches!(object::text(pod, "/status/phase"), "Pending" | "Succeeded" | "Failed")
 }
 
-/// The first field of an Eviction that the API does not know, as strict validation of fields finds it; without that, it
-/// is dropped with a warning.
+/// The first unknown field of an Eviction. Strict field validation rejects it; otherwise it is dropped with a warning.
 pub(super) fn unknown_field(eviction: &Value) -> Option<String> {
     const EVICTION: &[&str] = &["apiVersion", "kind", "metadata", "deleteOptions"];
     const OPTIONS: &[&str] = &[

@@ -1,4 +1,4 @@
-//! Several API servers over one store: what they share, how each of them is cut off or lags, and how it answers.
+//! Several API servers backed by one store: their shared state, outages, cache lag and request handling.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,56 +21,56 @@ use crate::trace::{Step, Trace};
 /// How an API server is cut off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Cut {
-    /// It is not.
+    /// The server is reachable.
     #[default]
     No,
     /// Connections are refused.
     Refuse,
-    /// Connections are accepted and nothing is answered.
+    /// Connections are accepted but get no response.
     Hang,
 }
 
 /// One API server.
 #[derive(Debug, Clone, Default)]
 pub struct Server {
-    /// Its own address, for the world's EndpointSlice.
+    /// Its address in the `default/kubernetes` EndpointSlice.
     pub address: String,
-    /// The node that it runs on; with that node down it is down too.
+    /// The node it runs on. The server goes down with that node.
     pub node: Option<String>,
     /// How it is cut off.
     pub cut: Cut,
-    /// Whether `/readyz` says ok.
+    /// Whether `/readyz` succeeds.
     pub ready: bool,
-    /// The revision at which its cache stands still.
+    /// The revision at which its watch cache is frozen.
     pub cached_at: Option<u64>,
-    /// The revision that every read sees (see [`View::read_at`]).
+    /// The revision that every read sees (see [`ServerView::read_at`]).
     pub read_at: Option<u64>,
-    /// Raised to end all watches.
+    /// Incremented to end all watches.
     pub watch_epoch: u64,
     /// Whether its node is down.
     pub down: bool,
 }
 
 impl Server {
-    /// Whether nothing gets through.
+    /// Whether the server is unreachable.
     #[must_use]
     pub fn is_cut(&self) -> bool {
         self.down || self.cut != Cut::No
     }
 }
 
-/// Whether a caller may do something: user, request.
+/// Authorizes a request for a user.
 pub type Authorizer = Arc<dyn Fn(&str, &Request) -> bool + Send + Sync>;
 
-/// All that the API servers share.
+/// The state that all API servers share.
 pub struct Inner {
     /// The store.
     pub store: Store,
     /// The API servers.
     pub servers: Vec<Server>,
-    /// Paths from an API server to a node's kubelet that are not whole.
+    /// Unhealthy paths from an API server to a node's kubelet.
     pub paths: BTreeMap<(usize, String), KubeletPath>,
-    /// Resources whose storage a server has not started yet, as just after the creation of their definition.
+    /// Resources whose storage a server is still initializing, as happens right after a CRD is created.
     pub initializing: BTreeSet<(usize, Resource)>,
     /// Nodes whose kubelet is down.
     pub kubelets_down: BTreeSet<String>,
@@ -78,16 +78,16 @@ pub struct Inner {
     pub faults: Faults,
     /// Trace.
     pub trace: Trace,
-    /// Rights; none allows everything.
+    /// The authorizer; `None` allows everything.
     pub allow: Option<Authorizer>,
-    /// What each request costs the one machine that all API servers share; zero is a machine that is never busy.
+    /// The processing time of each request on the one machine that all API servers share. Zero disables queueing.
     pub request_cost: Duration,
-    /// Until when that machine is busy.
+    /// When that machine becomes idle.
     pub(super) busy_until: Timestamp,
 }
 
 impl Inner {
-    /// Counts what befell the world, its people or the service's processes, if a record is not over.
+    /// Counts a fault in the cluster, by a user or in maint's processes, if any Maintenance is unfinished.
     pub(crate) fn count_fault(&mut self, kind: FaultKind) {
         let over = |record: &serde_json::Value| {
             matches!(object::text(record, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
@@ -97,7 +97,7 @@ impl Inner {
         }
     }
 
-    /// Takes the machine for one request: how long until it is served.
+    /// Queues one request and returns the delay until it is served.
     pub(super) fn queue(&mut self, now: Timestamp) -> Duration {
         let done = self.busy_until.max(now) + SignedDuration::try_from(self.request_cost).unwrap_or_default();
         self.busy_until = done;
@@ -138,7 +138,7 @@ impl Cluster {
         Arc::new(Self { inner: Mutex::new(inner), clock })
     }
 
-    /// The shared state; never held across an await.
+    /// Locks the shared state. Never hold the guard across an await.
     pub fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -156,7 +156,7 @@ impl Cluster {
         self.lock().servers.iter().position(|server| server.address == host)
     }
 
-    /// The service of one API server for a client that is known by `client` in trace and faults.
+    /// The service of one API server. `client` identifies the caller in the trace and for fault injection.
     #[must_use]
     pub fn service(self: &Arc<Self>, server: usize, client: &str) -> ApiService {
         ApiService::new(Arc::clone(self), server, client)
@@ -168,7 +168,7 @@ impl Cluster {
         kube::Client::new(self.service(server, client), "default")
     }
 
-    /// Cuts an API server off or lets it back; its watches end either way.
+    /// Cuts off or restores an API server. Its watches end in both cases.
     pub fn cut(&self, server: usize, cut: Cut) {
         let mut inner = self.lock();
         if let Some(server) = inner.servers.get_mut(server) {
@@ -195,7 +195,7 @@ impl Cluster {
 }
 
 impl Inner {
-    /// Does something that a request asked for and says so in the trace: with its code, and with what it changed.
+    /// Executes a request and records its status code and changes in the trace.
     pub(crate) fn traced<T>(
         &mut self,
         request: &Request,
@@ -212,7 +212,7 @@ impl Inner {
         answer
     }
 
-    /// What stands before the store: rights, and storage that has not started yet.
+    /// Runs the checks that precede the store: authorization and storage initialization.
     pub(crate) fn admit(&self, index: usize, user: &str, request: &Request) -> Result<(), StatusError> {
         if self.allow.as_ref().is_some_and(|allow| !allow(user, request)) {
             return Err(forbidden(user, request));
@@ -228,7 +228,7 @@ impl Inner {
         }
     }
 
-    /// What an API server sees.
+    /// One API server's view of the store.
     pub(crate) fn view(&self, index: usize, now: jiff::Timestamp) -> ServerView {
         let server = self.servers.get(index);
         ServerView {
@@ -264,7 +264,7 @@ impl Inner {
         }
     }
 
-    /// What an API server says of itself.
+    /// The response to `/readyz`.
     pub(crate) fn readyz(&self, index: usize) -> ServerResponse {
         if self.servers.get(index).is_some_and(|server| server.ready) {
             return ServerResponse::text(200, "ok");
@@ -272,7 +272,7 @@ impl Inner {
         ServerResponse::text(500, "[+]ping ok\n[-]etcd failed: reason withheld\nreadyz check failed\n")
     }
 
-    /// What an API server answers for a path of a node's kubelet.
+    /// The response to a request that is proxied to a node's kubelet.
     pub(crate) fn proxied(&self, server: usize, node: &str, tail: &str, upgrade: bool) -> ServerResponse {
         let Some(found) = self.store.object(&ObjectKey::node(node)) else {
             let kind = self.store.kinds().find("", "v1", "nodes");

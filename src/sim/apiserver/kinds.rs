@@ -1,4 +1,4 @@
-//! The table of kinds that the API server serves. A kind that is not in it is an unknown path.
+//! The kinds that the API server serves. Any other kind is an unknown path.
 
 use std::collections::BTreeMap;
 
@@ -20,13 +20,13 @@ pub struct Kind {
     pub namespaced: bool,
     /// Whether `/status` exists.
     pub status: bool,
-    /// Whether a change of the specification raises `metadata.generation`.
+    /// Whether a spec change increments `metadata.generation`.
     pub generation: bool,
     /// Whether it comes from a CustomResourceDefinition.
     pub custom: bool,
 }
 
-/// Group and resource: what a kind's objects are stored under.
+/// The group and resource under which a kind's objects are stored.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Resource {
     /// API group; empty for core.
@@ -36,7 +36,7 @@ pub struct Resource {
 }
 
 impl Resource {
-    /// From its parts.
+    /// Creates a resource identifier.
     #[must_use]
     pub fn new(group: &str, resource: &str) -> Self {
         Self { group: group.to_owned(), resource: resource.to_owned() }
@@ -44,13 +44,13 @@ impl Resource {
 }
 
 impl Kind {
-    /// `resource.group`, or the bare resource for core, as messages write it.
+    /// `resource.group`, or just the resource for the core group, as used in error messages.
     #[must_use]
     pub fn qualified(&self) -> String {
         if self.group.is_empty() { self.resource.clone() } else { format!("{}.{}", self.resource, self.group) }
     }
 
-    /// `Kind.group`, as messages about invalid objects write it.
+    /// `Kind.group`, as used in validation errors.
     #[must_use]
     pub fn qualified_kind(&self) -> String {
         if self.group.is_empty() { self.kind.clone() } else { format!("{}.{}", self.kind, self.group) }
@@ -62,7 +62,7 @@ impl Kind {
         if self.group.is_empty() { self.version.clone() } else { format!("{}/{}", self.group, self.version) }
     }
 
-    /// What its objects are stored under.
+    /// The resource under which its objects are stored.
     #[must_use]
     pub fn stored_as(&self) -> Resource {
         Resource::new(&self.group, &self.resource)
@@ -132,18 +132,18 @@ impl Kinds {
         self.0.insert((kind.group.clone(), kind.version.clone(), kind.resource.clone()), kind);
     }
 
-    /// Serves no version of a custom resource any more.
+    /// Stops serving all versions of a custom resource.
     pub fn unregister(&mut self, group: &str, resource: &str) {
         self.0.retain(|_, kind| !(kind.custom && kind.group == group && kind.resource == resource));
     }
 
-    /// The kind of a path.
+    /// Finds the kind for a request path.
     #[must_use]
     pub fn find(&self, group: &str, version: &str, resource: &str) -> Option<&Kind> {
         self.0.get(&(group.to_owned(), version.to_owned(), resource.to_owned()))
     }
 
-    /// Whether a group and version is built in: an unknown resource below it is answered as JSON (measured).
+    /// Whether a group version is built in. The real server returns a JSON 404 for unknown resources in such a group.
     #[must_use]
     pub fn is_built_in(&self, group: &str, version: &str) -> bool {
         self.0.values().any(|kind| !kind.custom && kind.group == group && kind.version == version)
@@ -163,13 +163,13 @@ impl Kinds {
         self.0.values().find(|kind| kind.kind == name && kind.api_version() == api_version)
     }
 
-    /// All of them, by group, version and resource.
+    /// All kinds, ordered by group, version and resource.
     pub fn iter(&self) -> impl Iterator<Item = &Kind> {
         self.0.values()
     }
 }
 
-/// The kinds that a CustomResourceDefinition serves; parts that are missing serve nothing.
+/// The kinds that a CustomResourceDefinition serves. An incomplete definition serves none.
 #[must_use]
 pub fn of_definition(definition: &Value) -> Vec<Kind> {
     let text = |pointer: &str| definition.pointer(pointer).and_then(Value::as_str).map(str::to_owned);

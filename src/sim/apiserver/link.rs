@@ -1,4 +1,4 @@
-//! A client's way to one API server: where servers are cut, and where faults happen. Both shells go through it.
+//! A client's connection to one API server, where outages and faults are injected. Both transports use it.
 
 use std::future::pending;
 use std::io::ErrorKind;
@@ -11,9 +11,9 @@ use super::error::StatusError;
 use super::http::{Cluster, Cut, Inner};
 use crate::faults::{Fault, FaultKind};
 
-/// Something that is asked of an API server, in whatever form.
+/// A request to an API server, in any transport's representation.
 pub trait ServerCall {
-    /// What it is answered with.
+    /// The response type.
     type Response;
 
     /// Whether it may change something.
@@ -24,40 +24,40 @@ pub trait ServerCall {
         false
     }
 
-    /// Leaves in the trace that it had no effect: it never arrived (code 0), or was refused by a fault.
+    /// Traces a request that had no effect: it never arrived (code 0) or a fault rejected it.
     fn trace_without_effect(&self, inner: &mut Inner, link: &ServerLink<'_>, code: u16, at: Timestamp);
 
-    /// Answers it and says so in the trace.
+    /// Handles the request and records it in the trace.
     fn serve(&self, inner: &mut Inner, link: &ServerLink<'_>, at: Timestamp) -> Self::Response;
 
-    /// The answer of a server in trouble.
+    /// The response for an injected server error.
     fn error_response(&self, refusal: StatusError) -> Self::Response;
 
-    /// How long an answer takes; none is never.
+    /// The delay before the response; `None` means it never arrives.
     fn delay(response: &Self::Response) -> Option<Duration> {
         let _ = response;
         Some(Duration::ZERO)
     }
 }
 
-/// A way to one API server.
+/// A connection to one API server.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerLink<'a> {
     /// The cluster.
     pub cluster: &'a Cluster,
     /// The API server.
     pub server: usize,
-    /// Who faults and trace say it is.
+    /// The client's name in the trace and for fault injection.
     pub client: &'a str,
-    /// Who rights are asked for.
+    /// The user name for authorization.
     pub user: &'a str,
 }
 
 impl ServerLink<'_> {
-    /// Asks, with whatever befalls the question.
+    /// Sends a request, applying any injected fault.
     ///
     /// # Errors
-    /// As a connection fails: refused, or broken in the middle.
+    /// If the connection is refused or reset.
     pub async fn send<S: ServerCall>(self, request: &S) -> Result<S::Response, ErrorKind> {
         self.wait_while_frozen().await;
         let queue = self.cluster.lock().queue(self.now());
@@ -70,7 +70,7 @@ impl ServerLink<'_> {
                 inner.servers.get(self.server).map_or((false, Cut::No), |server| (server.down, server.cut));
             if down || cut == Cut::Refuse {
                 request.trace_without_effect(&mut inner, &self, 0, self.now());
-                // A server that is down with its node is no fault of its own.
+                // A server that is down with its node does not count as a separate fault.
                 let cut = (!down).then_some(FaultKind::CutServer);
                 inner.faults.count_response(self.client, cut);
                 return Err(ErrorKind::ConnectionRefused);
@@ -96,8 +96,8 @@ impl ServerLink<'_> {
         self.cluster.clock().now()
     }
 
-    /// What a caller that stands still has sent arrives when it goes on; the futures that run in the same poll as the
-    /// one that stopped it are held here too.
+    /// Delays the requests of a frozen client until it resumes. This also blocks futures that run in the same poll as
+    /// the one that froze it.
     async fn wait_while_frozen(&self) {
         let Some(pause) = self.cluster.lock().faults.pause_of(self.client) else { return };
         std::future::poll_fn(
@@ -154,7 +154,7 @@ impl ServerLink<'_> {
     }
 }
 
-/// The answers of a server in trouble.
+/// The error for an injected status code.
 fn injected_error(code: u16) -> StatusError {
     match code {
         409 => {

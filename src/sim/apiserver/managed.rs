@@ -1,4 +1,4 @@
-//! `managedFields` of `Node.spec.unschedulable`: the one field whose owner maint asks for.
+//! Tracks `managedFields` for `Node.spec.unschedulable`, the only field whose owner maint reads.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -10,9 +10,9 @@ fn unschedulable(node: &Value) -> bool {
     node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true)
 }
 
-/// Moves the ownership when the value changed. An uncordon leaves no owner: `false` is not stored (omitempty).
-/// An object without any entry is not tracked by updates at all (measured on 1.34.4: a Node that was created with
-/// nothing but a name and a status never shows an owner).
+/// Transfers ownership when the value changes. An uncordon leaves no owner, because `false` is not stored (omitempty).
+/// Updates are not tracked for an object without any entry: on 1.34.4, a Node created with only a name and a status
+/// never shows an owner.
 pub fn track(old: Option<&Value>, new: &mut Value, manager: &str, now: Timestamp) {
     if let Some(spec) = new.get_mut("spec").and_then(Value::as_object_mut)
         && spec.get("unschedulable").is_some_and(|value| value == &json!(false) || value.is_null())
@@ -39,7 +39,7 @@ pub fn track(old: Option<&Value>, new: &mut Value, manager: &str, now: Timestamp
     object::set_meta(new, "managedFields", value);
 }
 
-/// The first entry of a new Node: whoever made it owns its labels and annotations.
+/// Adds the first entry to a new Node. Its creator owns its labels and annotations.
 pub fn init(node: &mut Value, manager: &str, now: Timestamp) {
     if node.at("/metadata/managedFields").is_some() {
         return;

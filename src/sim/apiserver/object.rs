@@ -1,10 +1,10 @@
-//! Reading and writing the metadata of an object that is JSON.
+//! Helpers that read and write the metadata and conditions of JSON objects.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
-/// Looks into an object. As [`Value::pointer`], which makes two texts for each step of the way; nights look some
-/// hundred thousand times.
+/// A faster [`Value::pointer`], which allocates two strings per path segment. A simulation performs several hundred
+/// thousand lookups.
 pub trait At {
     /// The value at a JSON pointer (RFC 6901).
     fn at(&self, pointer: &str) -> Option<&Value>;
@@ -44,13 +44,13 @@ pub fn micros(at: Timestamp) -> String {
     format!("{at:.6}")
 }
 
-/// The time of a field, if it is there and is one.
+/// The timestamp in a field, if present and valid.
 #[must_use]
 pub fn time(object: &Value, pointer: &str) -> Option<Timestamp> {
     object.at(pointer)?.as_str()?.parse().ok()
 }
 
-/// The text of a field; "" if there is none.
+/// The string in a field, or "" if there is none.
 #[must_use]
 pub fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object.at(pointer).and_then(Value::as_str).unwrap_or_default()
@@ -92,7 +92,7 @@ pub fn is_deleting(object: &Value) -> bool {
     object.at("/metadata/deletionTimestamp").is_some_and(|value| !value.is_null())
 }
 
-/// Whether a finalizer keeps it.
+/// Whether the object has finalizers.
 #[must_use]
 pub fn has_finalizers(object: &Value) -> bool {
     object.at("/metadata/finalizers").and_then(Value::as_array).is_some_and(|list| !list.is_empty())
@@ -111,7 +111,7 @@ pub fn is_true(object: &Value, kind: &str) -> bool {
     condition(object, kind).is_some_and(|condition| text(condition, "/status") == "True")
 }
 
-/// The member `key` as a map, made if it is none.
+/// The member `key` as a map, created if necessary.
 pub fn map<'a>(object: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
     if !object.is_object() {
         *object = Value::Object(Map::new());
@@ -127,9 +127,9 @@ pub fn map<'a>(object: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
     }
 }
 
-/// Both callers have just put a map there; the compiler cannot see it.
+/// Both call sites have just stored a map, which the compiler cannot prove.
 fn unreachable_map() -> ! {
-    unreachable!("the value was made a map in the line above")
+    unreachable!("the value was just set to a map")
 }
 
 /// Sets a member of the metadata; null removes it.
@@ -156,8 +156,7 @@ pub fn set_revision(object: &mut Value, revision: u64) {
     set_meta(object, "resourceVersion", json!(revision.to_string()));
 }
 
-/// Sets `status` members of a condition, keeps `lastTransitionTime` while the status stays the same. Returns
-/// whether the status changed.
+/// Sets a condition and returns whether its status changed. `lastTransitionTime` is updated only if it did.
 pub fn set_condition(
     object: &mut Value,
     kind: &str,
@@ -185,7 +184,7 @@ pub fn set_condition(
         }
     }
     match index.and_then(|index| list.get_mut(index)) {
-        // A heartbeat that the entry had stays until somebody writes a new one.
+        // Preserve the existing heartbeat.
         Some(old) => {
             if let (Some(beat), Some(map)) = (old.get("lastHeartbeatTime").cloned(), entry.as_object_mut()) {
                 map.insert("lastHeartbeatTime".to_owned(), beat);
@@ -209,7 +208,7 @@ pub fn set_heartbeat(object: &mut Value, kind: &str, now: Timestamp) {
     }
 }
 
-/// Fills uid, creation time and generation of a new object; what a fixture gives is kept.
+/// Fills in the UID, creation time and generation of a new object, unless they are already set.
 pub fn fill_new(object: &mut Value, uid: &str, now: Timestamp, generation: bool) {
     let metadata = map(object, "metadata");
     metadata.entry("uid").or_insert_with(|| json!(uid));

@@ -1,11 +1,11 @@
-//! Patches: JSON (RFC 6902), merge (RFC 7386), and the little of strategic merge that clusters' own parts use.
+//! JSON patch (RFC 6902), merge patch (RFC 7386), and the subset of strategic merge patch that cluster components use.
 
 use json_patch::PatchOperation;
 use serde_json::{Map, Value};
 
 use super::error::StatusError;
 
-/// The form of a patch, from its content type.
+/// The type of a patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PatchType {
     /// `application/json-patch+json`
@@ -17,10 +17,10 @@ pub enum PatchType {
 }
 
 impl PatchType {
-    /// From a content type.
+    /// Parses a content type.
     ///
     /// # Errors
-    /// 415 for any other, server-side apply among them: nothing here needs it.
+    /// 415 for an unsupported type, including server-side apply.
     pub fn of(content_type: &str, custom: bool) -> Result<Self, StatusError> {
         match content_type.split(';').next().unwrap_or_default().trim() {
             "application/json-patch+json" => Ok(Self::Json),
@@ -40,7 +40,7 @@ impl PatchType {
     /// Applies a patch to an object.
     ///
     /// # Errors
-    /// 422 if a JSON patch does not apply, 400 if the patch itself is none.
+    /// 422 if a JSON patch does not apply, 400 if it is malformed.
     pub fn apply(self, object: &Value, patch: &Value) -> Result<Value, StatusError> {
         let mut object = object.clone();
         match self {
@@ -98,7 +98,7 @@ fn strategic(target: &mut Value, patch: &Value, field: &str) {
                 }
             }
         }
-        // The finalizers are the one list of plain values with the merge strategy that matters here.
+        // `finalizers` is the only list of scalars that needs the merge strategy here.
         (Value::Array(list), Value::Array(changes)) if field == "finalizers" => {
             for change in changes {
                 if !list.contains(change) {
@@ -153,11 +153,11 @@ mod tests {
                 json!([{"op": "test", "path": n, "value": null}, {"op": "add", "path": n, "value": "z"}]),
                 200,
             ),
-            ("test null below nothing", json!([{"op": "test", "path": "/metadata/labels/x", "value": null}]), 422),
+            ("test null, missing parent", json!([{"op": "test", "path": "/metadata/labels/x", "value": null}]), 422),
             ("test null, present", json!([{"op": "test", "path": k, "value": null}]), 422),
             ("remove absent", json!([{"op": "remove", "path": n}]), 422),
             ("replace absent", json!([{"op": "replace", "path": n, "value": 1}]), 422),
-            ("add below nothing", json!([{"op": "add", "path": "/metadata/labels/x", "value": "y"}]), 422),
+            ("add, missing parent", json!([{"op": "add", "path": "/metadata/labels/x", "value": "y"}]), 422),
             ("append", json!([{"op": "add", "path": "/list/-", "value": 3}]), 200),
             ("beyond the end", json!([{"op": "add", "path": "/list/9", "value": 3}]), 422),
             ("no patch", json!({"a": 1}), 400),

@@ -1,4 +1,4 @@
-//! The path from an API server to a kubelet: `nodes/N/proxy`, with the answers that were measured.
+//! The path from an API server to a kubelet (`nodes/N/proxy`), with the responses measured on a real cluster.
 
 use std::time::Duration;
 
@@ -7,26 +7,26 @@ use serde_json::json;
 use super::error::StatusError;
 use super::request::ServerResponse;
 
-/// What the path of one API server to one kubelet is like.
+/// The state of the path from one API server to one kubelet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum KubeletPath {
-    /// Whole, and the kubelet is healthy.
+    /// The kubelet is reachable and healthy.
     #[default]
     Healthy,
-    /// New connections fail, an old one in the pool still answers: the plain GET lies.
+    /// New connections fail but a pooled one still works, so a plain GET hides the failure.
     PooledOnly,
-    /// No connection at all; a kubelet that is down looks the same.
+    /// No connection works. A kubelet that is down looks the same.
     Cut,
-    /// Whole, but the kubelet says that it is sick.
+    /// The kubelet is reachable but reports that it is unhealthy.
     Unhealthy,
-    /// The kubelet accepts and says nothing.
+    /// The kubelet accepts connections but never responds.
     Hang,
 }
 
-/// After this long the pool's health check gives up on a kubelet that says nothing (30 s idle + 15 s ping).
+/// When the pool's health check gives up on an unresponsive kubelet (30 s idle + 15 s ping).
 const HANG_SECONDS: u64 = 44;
 
-/// Answers `GET nodes/N/proxy/TAIL` for a node that exists; `address` is the kubelet's.
+/// Responds to `GET nodes/N/proxy/TAIL` for an existing node. `address` is the kubelet's address.
 #[must_use]
 pub fn respond(cell: KubeletPath, tail: &str, upgrade: bool, address: &str) -> ServerResponse {
     if upgrade { fresh(cell, tail, address) } else { pooled(cell, tail, address) }
@@ -36,7 +36,7 @@ fn dial_error(address: &str) -> String {
     format!("proxy error from 127.0.0.1:6443 while dialing {address}:10250, code 502: 502 Bad Gateway")
 }
 
-/// An upgrade request: dialled anew, each time.
+/// An upgrade request, which always dials a new connection.
 fn fresh(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
     match cell {
         KubeletPath::Healthy | KubeletPath::Unhealthy if tail == "healthz" && cell == KubeletPath::Healthy => {
@@ -44,7 +44,7 @@ fn fresh(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
         }
         KubeletPath::Healthy | KubeletPath::Unhealthy => {
             let (code, text) = if tail == "healthz" { (500, UNHEALTHY) } else { (404, "404 page not found\n") };
-            // Passed on raw from the kubelet: that there is no Audit-Id is what tells it apart.
+            // Passed through from the kubelet. The missing Audit-Id distinguishes it from an API server response.
             ServerResponse { audit_id: false, ..ServerResponse::text(code, text) }
         }
         KubeletPath::Cut | KubeletPath::PooledOnly => {
@@ -56,7 +56,7 @@ fn fresh(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
 
 const UNHEALTHY: &str = "[+]ping ok\n[+]log ok\n[-]syncloop failed: reason withheld\nhealthz check failed\n";
 
-/// A plain GET: over whatever connection the API server still has.
+/// A plain GET, which reuses a pooled connection if there is one.
 fn pooled(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
     match cell {
         KubeletPath::Healthy | KubeletPath::PooledOnly if tail == "healthz" => ServerResponse::text(200, "ok"),

@@ -1,4 +1,4 @@
-//! Lists: selectors, pages, and reads of an earlier revision.
+//! Get and list, with selectors, pagination and reads at an earlier revision.
 
 use std::sync::Arc;
 
@@ -9,18 +9,18 @@ use super::kinds::Kind;
 use super::select::{Fields, Labels};
 use super::{Objects, Store};
 
-/// What a list asks for.
+/// The options of a list request.
 #[derive(Debug, Clone, Default)]
 pub struct ListOptions {
     /// `labelSelector`
     pub labels: Labels,
     /// `fieldSelector`
     pub fields: Fields,
-    /// `limit`; 0 is none.
+    /// `limit`; 0 means unlimited.
     pub limit: usize,
     /// `continue`
     pub token: Option<String>,
-    /// The state of this revision instead of the newest.
+    /// Read at this revision instead of the latest.
     pub at: Option<u64>,
 }
 
@@ -33,7 +33,7 @@ pub struct Listing {
     pub items: Vec<Arc<Value>>,
     /// `metadata.continue`
     pub token: Option<String>,
-    /// `metadata.remainingItemCount`; not told with selectors.
+    /// `metadata.remainingItemCount`; omitted when selectors are used.
     pub remaining: Option<usize>,
 }
 
@@ -41,7 +41,7 @@ impl Store {
     /// Lists objects; an empty namespace means all.
     ///
     /// # Errors
-    /// 410 for a revision that is forgotten, 504 for one that is not there yet, 400 for a bad token.
+    /// 410 for a compacted revision, 504 for a future one, 400 for an invalid token.
     pub fn list(&self, kind: &Kind, namespace: &str, options: &ListOptions) -> Result<Listing, StatusError> {
         let (at, start) = match &options.token {
             None => (options.at, None),
@@ -83,7 +83,7 @@ impl Store {
         Ok(Listing { revision, items, token, remaining: report_remaining.then_some(remaining) })
     }
 
-    /// The objects of a kind as they were at a revision: newer changes undone, newest first.
+    /// Reconstructs the objects of a kind at a revision by undoing later changes, newest first.
     fn objects_at(&self, kind: &Kind, revision: u64) -> Result<Objects, StatusError> {
         if revision < self.oldest {
             return Err(StatusError::expired(revision, self.oldest));
@@ -102,10 +102,10 @@ impl Store {
         Ok(objects)
     }
 
-    /// One object as it was at a revision, or as it is.
+    /// Gets an object at a revision, or its latest state.
     ///
     /// # Errors
-    /// 404; 410 for a revision that is forgotten.
+    /// 404; 410 for a compacted revision.
     pub fn get(&self, kind: &Kind, namespace: &str, name: &str, at: Option<u64>) -> Result<Arc<Value>, StatusError> {
         let place = (namespace.to_owned(), name.to_owned());
         let found = match at {

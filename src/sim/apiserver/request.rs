@@ -1,4 +1,4 @@
-//! A request taken apart, and an answer before it is HTTP.
+//! Parsed requests, and responses before they are encoded as HTTP.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use super::error::StatusError;
 use super::watch::WatchRequest;
 
-/// What a path names.
+/// What a request path refers to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
-    /// Objects: one if the name is there, else a collection.
+    /// One object if a name is given, otherwise a collection.
     Resource {
         /// API group; empty for core.
         group: String,
@@ -26,10 +26,10 @@ pub enum Target {
         name: String,
         /// Subresource; empty for the object itself.
         subresource: String,
-        /// What follows the subresource, as `healthz` after `proxy`.
+        /// The path after the subresource, such as `healthz` after `proxy`.
         tail: String,
     },
-    /// Anything else, as `/version`.
+    /// A non-resource path, such as `/version`.
     Path,
 }
 
@@ -48,18 +48,18 @@ pub struct Request {
     pub user_agent: String,
     /// Whether the connection is to be upgraded.
     pub upgrade: bool,
-    /// Whether objects are wanted as a table for people.
+    /// Whether the client requested a Table.
     pub as_table: bool,
     /// Body.
     pub body: Vec<u8>,
-    /// The body of a request that never was text.
+    /// The body of a request that was never serialized.
     pub document: Option<Arc<Value>>,
-    /// What the path names.
+    /// What the path refers to.
     pub target: Target,
 }
 
 impl Request {
-    /// Takes method and URI apart.
+    /// Parses a method, path and query.
     #[must_use]
     pub fn new(method: &str, path: &str, query: &str) -> Self {
         Self {
@@ -76,7 +76,7 @@ impl Request {
         }
     }
 
-    /// The verb of authorization: get, list, watch, create, update, patch, delete, deletecollection.
+    /// The authorization verb: get, list, watch, create, update, patch, delete or deletecollection.
     #[must_use]
     pub fn verb(&self) -> &'static str {
         let collection = matches!(&self.target, Target::Resource { name, .. } if name.is_empty());
@@ -109,13 +109,13 @@ impl Request {
         self.path.ends_with("/eviction")
     }
 
-    /// A query parameter; "" if it is not there.
+    /// A query parameter, or "" if it is absent.
     #[must_use]
     pub fn parameter(&self, key: &str) -> &str {
         self.query.get(key).map_or("", String::as_str)
     }
 
-    /// The field manager: what the query says, or the user agent up to its slash.
+    /// The field manager: the `fieldManager` parameter, or the user agent up to its first slash.
     #[must_use]
     pub fn manager(&self) -> String {
         match self.parameter("fieldManager") {
@@ -127,7 +127,7 @@ impl Request {
     /// The body as JSON.
     ///
     /// # Errors
-    /// 400 if it is none.
+    /// 400 if it is not valid JSON.
     pub fn json(&self) -> Result<Value, StatusError> {
         if let Some(document) = &self.document {
             return Ok(Value::clone(document));
@@ -136,7 +136,7 @@ impl Request {
             .map_err(|error| StatusError::bad_request(format!("the object provided is unrecognized: {error}")))
     }
 
-    /// The body as JSON to look at; none if it is none.
+    /// The body as shared JSON; `None` if it is not valid JSON.
     #[must_use]
     pub fn shared_json(&self) -> Option<Arc<Value>> {
         self.document.clone().or_else(|| self.json().ok().map(Arc::new))
@@ -181,7 +181,7 @@ fn target(path: &str) -> Target {
     Target::Resource { group, version, resource, namespace, name, subresource, tail }
 }
 
-/// The body of an answer.
+/// The body of a response.
 #[derive(Debug)]
 pub enum Payload {
     /// `application/json`
@@ -192,18 +192,18 @@ pub enum Payload {
     Watch(Box<WatchRequest>),
 }
 
-/// An answer.
+/// A response.
 #[derive(Debug)]
 pub struct ServerResponse {
     /// HTTP code.
     pub code: u16,
     /// Body.
     pub payload: Payload,
-    /// `Audit-Id`: on every answer that an API server makes, not on a kubelet's raw one.
+    /// Whether `Audit-Id` is set. API server responses have it; those passed through from a kubelet do not.
     pub audit_id: bool,
     /// `Retry-After` in seconds.
     pub retry_after: Option<u64>,
-    /// How long it takes; none is never.
+    /// The delay before the response; `None` means it never arrives.
     pub delay: Option<Duration>,
 }
 
@@ -214,7 +214,7 @@ impl ServerResponse {
         Self::bytes(code, value.to_string().into_bytes())
     }
 
-    /// JSON that is written already.
+    /// Serialized JSON.
     #[must_use]
     pub const fn bytes(code: u16, bytes: Vec<u8>) -> Self {
         Self { code, payload: Payload::Json(bytes), audit_id: true, retry_after: None, delay: Some(Duration::ZERO) }
@@ -227,7 +227,7 @@ impl ServerResponse {
         Self { code, payload, audit_id: true, retry_after: None, delay: Some(Duration::ZERO) }
     }
 
-    /// A `Status` of success.
+    /// A successful `Status`.
     #[must_use]
     pub fn success(code: u16, details: Value) -> Self {
         let mut status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"});
@@ -241,7 +241,7 @@ impl ServerResponse {
         Self::json(code, &status)
     }
 
-    /// After some time.
+    /// Delays the response.
     #[must_use]
     pub const fn after(mut self, delay: Duration) -> Self {
         self.delay = Some(delay);
@@ -253,7 +253,7 @@ impl From<StatusError> for ServerResponse {
     fn from(refusal: StatusError) -> Self {
         let mut response = match refusal.body() {
             Some(body) => Self::json(refusal.code(), &body),
-            // The plain text ends its line, as Go's `http.Error` has it.
+            // Plain text ends with a newline, as with Go's `http.Error`.
             None => Self::text(refusal.code(), &format!("{refusal}\n")),
         };
         response.retry_after = refusal.retry_after();

@@ -133,10 +133,10 @@ fn requirement(part: &str) -> Result<Requirement, StatusError> {
 pub struct Fields(Vec<(String, String, bool)>);
 
 impl Fields {
-    /// From the query parameter `fieldSelector`; `selectable` are the paths that the kind offers.
+    /// Parses the `fieldSelector` query parameter. `selectable` lists the fields that the kind supports.
     ///
     /// # Errors
-    /// 400 for a path that the kind does not offer, as the real server answers.
+    /// 400 for an unsupported field, like the real server.
     pub fn parse(text: &str, selectable: &[&str]) -> Result<Self, StatusError> {
         let mut found = Vec::new();
         for part in text.split(',').filter(|part| !part.is_empty()) {
@@ -168,7 +168,7 @@ impl Fields {
         self.0.iter().all(|(path, value, expected)| (field(object, path) == *value) == *expected)
     }
 
-    /// The name that is asked for, if it is fixed.
+    /// The name that the selector requires, if any.
     #[must_use]
     pub fn name(&self) -> Option<&str> {
         self.0
@@ -178,7 +178,7 @@ impl Fields {
     }
 }
 
-/// The text of a field as selectors compare it: unset is "", a boolean that is unset is "false".
+/// A field's value as selectors compare it. An unset field is "", and an unset boolean is "false".
 fn field(object: &Value, path: &str) -> String {
     let mut value = object;
     for part in path.split('.') {
@@ -195,7 +195,7 @@ fn field(object: &Value, path: &str) -> String {
     }
 }
 
-/// The fields that a built-in resource offers to selectors.
+/// The fields that a resource supports in selectors.
 #[must_use]
 pub fn selectable(group: &str, resource: &str) -> &'static [&'static str] {
     match (group, resource) {

@@ -1,4 +1,4 @@
-//! The same API servers over HTTP on the loopback interface, for `kubectl` and the demo.
+//! Serves the fake API servers over HTTP on loopback, for `kubectl` and the demo.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,14 +14,13 @@ use tokio_rustls::TlsAcceptor;
 
 use super::service::ApiService;
 
-/// Connections to one API server at a time; a further one waits.
+/// The maximum number of concurrent connections per API server. Further connections wait.
 const CONNECTIONS: usize = 200;
 
-/// Serves one API server on a listener until the future is dropped; each connection's client is the user agent's
-/// first word.
+/// Serves one API server until the future is dropped. The client name is the user agent up to its first slash.
 ///
 /// # Errors
-/// If the listener cannot accept any more.
+/// If accepting a connection fails.
 pub async fn serve(listener: TcpListener, service: ApiService) -> io::Result<()> {
     let mut connections = JoinSet::new();
     loop {
@@ -31,17 +30,17 @@ pub async fn serve(listener: TcpListener, service: ApiService) -> io::Result<()>
     }
 }
 
-/// The same with TLS.
+/// Like [`serve`], with TLS.
 ///
 /// # Errors
-/// If the listener cannot accept any more.
+/// If accepting a connection fails.
 pub async fn serve_tls(listener: TcpListener, service: ApiService, acceptor: TlsAcceptor) -> io::Result<()> {
     let mut connections = JoinSet::new();
     loop {
         let (stream, _) = listener.accept().await?;
         let (service, acceptor) = (service.clone(), acceptor.clone());
         connections.spawn(async move {
-            // Whoever does not like the certificate goes away.
+            // A failed handshake drops only this connection.
             if let Ok(stream) = acceptor.accept(stream).await {
                 serve_connection(stream, service).await;
             }
@@ -63,14 +62,14 @@ async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, service: 
         let client = agent.and_then(|agent| agent.split('/').next()).unwrap_or("unknown").to_owned();
         service.clone().named(&client).handle(request)
     });
-    // A broken connection is the client's business.
+    // The client handles connection errors.
     let _ended = http1::Builder::new().serve_connection(TokioIo::new(stream), response).await;
 }
 
-/// Listens on a free port of the loopback interface.
+/// Listens on a free loopback port.
 ///
 /// # Errors
-/// If no port can be had.
+/// If binding fails.
 pub async fn listen() -> io::Result<(TcpListener, SocketAddr)> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
     let address = listener.local_addr()?;

@@ -29,30 +29,30 @@ pub struct ApiService {
 }
 
 impl ApiService {
-    /// An API server of a cluster for a client that trace and faults know by this name.
+    /// Creates the service. `client` identifies the caller in the trace and for fault injection.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, server: usize, client: &str) -> Self {
         Self { cluster, server, client: client.to_owned(), user: client.to_owned() }
     }
 
-    /// The same for another user (rights are asked for the user, faults are counted by client).
+    /// Sets the user for authorization. Faults are still counted by client.
     #[must_use]
     pub fn user(mut self, user: &str) -> Self {
         user.clone_into(&mut self.user);
         self
     }
 
-    /// The same, named after the user agent of each request.
+    /// Sets both the client name and the user.
     #[must_use]
     pub fn named(mut self, client: &str) -> Self {
         client.clone_into(&mut self.client);
         self.user(client)
     }
 
-    /// Answers one request.
+    /// Handles one request.
     ///
     /// # Errors
-    /// As a connection fails: refused, or broken in the middle.
+    /// If the connection is refused or reset.
     pub async fn handle<B>(self, request: http::Request<B>) -> Result<Response<ApiBody>, BoxError>
     where
         B: Body<Data = Bytes>,
@@ -161,10 +161,10 @@ where
     }
 }
 
-/// The body of an answer.
+/// The body of a response.
 #[derive(Debug)]
 pub enum ApiBody {
-    /// Known already.
+    /// A complete body.
     Once(Option<Bytes>),
     /// A stream of events.
     Watch(Box<WatchBody>),

@@ -1,5 +1,5 @@
-//! Objects as the table that `kubectl get` asks for (`Accept: application/json;as=Table`): without it kubectl shows
-//! names and ages only.
+//! Renders objects as the Table that `kubectl get` requests (`Accept: application/json;as=Table`). Without it, kubectl
+//! shows only names and ages.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ struct Column {
     wide: bool,
 }
 
-/// The table of some objects of one kind; `metadata` is that of their list.
+/// Renders objects of one kind as a Table with the given list `metadata`.
 pub(super) fn of(kind: &Kind, objects: &[Arc<Value>], metadata: Value, now: Timestamp) -> Value {
     let columns = columns(kind);
     let mut heads = vec![json!({"name": "Name", "type": "string", "format": "name"})];
@@ -79,7 +79,7 @@ fn columns(kind: &Kind) -> Vec<Column> {
     }
 }
 
-/// The `additionalPrinterColumns` of one of our own definitions; their paths are plain ones.
+/// The `additionalPrinterColumns` of one of maint's CRDs, which use only simple JSON paths.
 fn printer_columns(kind: &Kind) -> Vec<Column> {
     let definitions = maint_core::api::crds().unwrap_or_default();
     let definition = definitions.iter().find(|one| object::text(one, "/spec/names/kind") == kind.kind);

@@ -1,4 +1,5 @@
-//! The shell with the real client: API servers that lag, are cut, refuse; faults; probes; watches.
+//! Tests of the fake API server with the real kube client: cache lag, outages, authorization, faults, probes and
+//! watches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,7 @@ async fn send(client: &kube::Client, method: &str, path: &str, upgrade: bool) ->
     if upgrade {
         request = request.header("Connection", "Upgrade").header("Upgrade", "maint-probe");
     }
-    let response = client.send(request.body(Body::empty()).expect("a request")).await.expect("an answer");
+    let response = client.send(request.body(Body::empty()).expect("a request")).await.expect("a response");
     let (parts, body) = response.into_parts();
     let text = body.collect_bytes().await.expect("a body");
     let audited = parts.headers.contains_key("audit-id");
@@ -66,10 +67,10 @@ async fn lagging_server_is_stale_only_for_cached_reads() {
         list.items[0].spec.as_ref().and_then(|spec| spec.unschedulable).unwrap_or(false)
     };
     assert!(cordoned(1, ListParams::default()).await, "a read of the most recent state is never stale");
-    assert!(!cordoned(1, ListParams::default().match_any()).await, "resourceVersion=0 is answered from the cache");
+    assert!(!cordoned(1, ListParams::default().match_any()).await, "resourceVersion=0 is served from the cache");
     assert!(cordoned(0, ListParams::default().match_any()).await, "the other server's cache is fresh");
     cluster.lock().servers[1].read_at = Some(revision);
-    assert!(!cordoned(1, ListParams::default()).await, "time travel, switched on");
+    assert!(!cordoned(1, ListParams::default()).await, "read_at makes every read stale");
 }
 
 #[tokio::test(start_paused = true)]
@@ -86,7 +87,7 @@ async fn cut_servers_refuse_or_hang_and_end_their_watches() {
     nodes.list(&ListParams::default()).await.expect("back");
     let client = cluster.client(0, "test");
     let watch = Request::get("/api/v1/nodes?watch=1&timeoutSeconds=600").body(Body::empty()).expect("a request");
-    let body = client.send(watch).await.expect("an answer").into_body();
+    let body = client.send(watch).await.expect("a response").into_body();
     let start = tokio::time::Instant::now();
     let (ended, ()) = tokio::join!(biased; body.collect_bytes(), async {
         crate::clock::sleep(Duration::from_secs(5)).await;
@@ -132,17 +133,17 @@ async fn probes_reflect_path_state() {
     cluster.lock().paths.insert((0, "n2".to_owned()), KubeletPath::PooledOnly);
     let row = cluster.client(0, "test");
     for (row_name, node, path, upgrade, expected) in [
-        ("whole, fresh", "n1", "maint-probe", true, (404, false)),
-        ("whole, plain", "n1", "healthz", false, (200, true)),
-        ("cut, fresh", "n2", "maint-probe", true, (500, true)),
-        ("cut, the lie", "n2", "healthz", false, (200, true)),
+        ("healthy, upgrade", "n1", "maint-probe", true, (404, false)),
+        ("healthy, plain", "n1", "healthz", false, (200, true)),
+        ("cut, upgrade", "n2", "maint-probe", true, (500, true)),
+        ("cut, pooled connection", "n2", "healthz", false, (200, true)),
         ("no such node", "n9", "maint-probe", true, (404, true)),
     ] {
         let (code, audited, _) = send(&row, "GET", &format!("/api/v1/nodes/{node}/proxy/{path}"), upgrade).await;
         assert_eq!((code, audited), expected, "{row_name}");
     }
     let (code, _, _) = send(&cluster.client(1, "test"), "GET", "/api/v1/nodes/n2/proxy/maint-probe", true).await;
-    assert_eq!(code, 404, "another server's path is whole");
+    assert_eq!(code, 404, "the path from another server is healthy");
     cluster.lock().kubelets_down.insert("n1".to_owned());
     assert_eq!(send(&row, "GET", "/api/v1/nodes/n1/proxy/healthz", false).await.0, 503, "a dead kubelet looks cut");
     assert_eq!(send(&row, "GET", "/readyz", false).await.2, "ok");
@@ -172,7 +173,7 @@ async fn scripted_faults_apply_or_do_not() {
         ("stopped unanswered", Fault::StopUnanswered, true, true, None),
         ("refused", Fault::Refuse(503), false, false, Some(503)),
         ("request lost", Fault::LoseRequest, false, false, Some(0)),
-        ("answer lost", Fault::LoseResponse, false, true, Some(0)),
+        ("response lost", Fault::LoseResponse, false, true, Some(0)),
         ("hung before", Fault::HangBefore, false, false, None),
         ("hung after", Fault::HangAfter, false, true, None),
         ("late", Fault::Delay(Duration::from_secs(4)), false, true, Some(200)),
@@ -204,7 +205,7 @@ async fn stop_after_response_takes_effect_at_the_next_request() {
         found = nodes.get("n1") => panic!("answered: {found:?}"),
         () = stop.notified() => {}
     }
-    nodes.get("n1").await.expect("its successor lives");
+    nodes.get("n1").await.expect("the restarted client works");
 }
 
 #[tokio::test(start_paused = true)]
@@ -257,7 +258,7 @@ async fn stale_uid_consumes_budget_and_delays_pending_pods() {
     };
     let refused = inner.store.evict("default", "running", &stale, &context).expect_err("another uid");
     assert_eq!((refused.error.code(), refused.delay), (409, Duration::ZERO));
-    assert_eq!(allowed(&inner.store), Some(json!(0)), "the budget was spent before the uid was looked at");
+    assert_eq!(allowed(&inner.store), Some(json!(0)), "the budget is consumed before the UID is checked");
     let refused = inner.store.evict("default", "running", &json!({}), &context).expect_err("no budget left");
     assert_eq!(refused.error.code(), 429);
     let text = refused.error.body().expect("a status").to_string();
@@ -306,9 +307,9 @@ async fn eviction_errors_have_distinct_causes() {
         inner.store.edit(&ObjectKey::new("policy", "poddisruptionbudgets", "default", "x"), change);
     }
     let rows: [(&str, Change, Value, (u16, Option<u64>, &str)); 10] = [
-        ("as it is", |_| {}, json!({}), (201, None, "")),
+        ("unchanged", |_| {}, json!({}), (201, None, "")),
         (
-            "spent",
+            "budget exhausted",
             |inner| budget(inner, |budget| budget["status"]["disruptionsAllowed"] = json!(0)),
             json!({}),
             (429, None, "does not allow evicting pods currently\""),
@@ -337,7 +338,7 @@ async fn eviction_errors_have_distinct_causes() {
             (403, None, "DisruptedPods map too big"),
         ),
         (
-            "the namespace ends, and the pod is gone",
+            "terminating namespace, missing pod",
             |inner| {
                 inner.store.remove(&ObjectKey::pod("default", "p"));
                 inner.store.edit(&ObjectKey::new("", "namespaces", "", "default"), |namespace| {
@@ -353,7 +354,12 @@ async fn eviction_errors_have_distinct_causes() {
             json!({}),
             (400, None, "admission webhook \\\"drain.example.com\\\" denied the request: moving"),
         ),
-        ("a webhook that gave in", |inner| inner.store.webhooks.set(webhook(Some(0))), json!({}), (201, None, "")),
+        (
+            "a webhook with no denials left",
+            |inner| inner.store.webhooks.set(webhook(Some(0))),
+            json!({}),
+            (201, None, ""),
+        ),
         (
             "another uid of an unready pod",
             |inner| {
@@ -422,7 +428,7 @@ async fn compacted_history_is_410_for_watches_and_pages() {
     maps.delete("c0", &kube::api::DeleteParams::default()).await.expect("deleted");
     cluster.lock().store.compact();
     let token = page.metadata.continue_.expect("a token");
-    let error = maps.list(&ListParams::default().limit(2).continue_token(&token)).await.expect_err("forgotten");
+    let error = maps.list(&ListParams::default().limit(2).continue_token(&token)).await.expect_err("compacted");
     assert_eq!(code(&error), 410);
     let path = "/api/v1/namespaces/default/configmaps?watch=1&resourceVersion=1001";
     let (status, _, text) = send(&client, "GET", path, false).await;
@@ -451,7 +457,7 @@ async fn serves_requests_over_a_socket() {
         let request = "GET /api/v1/nodes HTTP/1.1\r\nHost: x\r\nUser-Agent: kubectl/v1.34\r\nConnection: close\r\n\r\n";
         stream.write_all(request.as_bytes()).await.expect("sent");
         let mut text = String::new();
-        stream.read_to_string(&mut text).await.expect("an answer");
+        stream.read_to_string(&mut text).await.expect("a response");
         text
     };
     let text = tokio::select! {
@@ -474,12 +480,12 @@ async fn new_crd_returns_429_until_storage_is_initialized() {
         code == 429 && text.contains("storage is (re)initializing") && text.contains("\"retryAfterSeconds\":1"),
         "{text}"
     );
-    assert_eq!(send(&cluster.client(1, "test"), "GET", path, false).await.0, 200, "each server for itself");
+    assert_eq!(send(&cluster.client(1, "test"), "GET", path, false).await.0, 200, "servers initialize independently");
     cluster.lock().initializing.clear();
     assert_eq!(send(&cluster.client(0, "test"), "GET", path, false).await.0, 200);
 }
 
-/// kube's own watcher goes on after a cut and after a forgotten revision.
+/// The kube watcher recovers from an outage and from a compacted revision.
 #[cfg(feature = "kube-watcher")]
 #[tokio::test(start_paused = true)]
 async fn the_real_watcher_recovers() {

@@ -1,4 +1,4 @@
-//! Watches: the events of a revision range, the stream of them, and its body.
+//! Watches: the events in a revision range, the event stream and its HTTP body.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -19,7 +19,7 @@ use super::{Change, ListOptions, Store, object, table};
 /// Time between two bookmarks (the real server: about a minute).
 const BOOKMARK_PERIOD: Duration = Duration::from_secs(60);
 
-/// What a watch asks for.
+/// The parameters of a watch.
 #[derive(Debug, Clone)]
 pub struct WatchRequest {
     /// Kind.
@@ -30,11 +30,11 @@ pub struct WatchRequest {
     pub labels: Labels,
     /// `fieldSelector`
     pub fields: Fields,
-    /// Events after this revision; none starts with the objects that are there.
+    /// Start after this revision. `None` starts with the existing objects.
     pub from: Option<u64>,
     /// `allowWatchBookmarks`
     pub bookmarks: bool,
-    /// Whether each object is told as a table of one row.
+    /// Whether each object is sent as a one-row Table.
     pub as_table: bool,
     /// `timeoutSeconds`
     pub timeout: Duration,
@@ -45,7 +45,7 @@ impl WatchRequest {
         self.labels.matches(object) && self.fields.matches(object)
     }
 
-    /// The event of a change, if the watch sees it: entering the selection is ADDED, leaving it DELETED.
+    /// The event for a change, if any. An object that enters the selection is ADDED, and one that leaves it is DELETED.
     fn event(&self, change: &Change) -> Option<Event> {
         if (&change.key.resource.resource, &change.key.resource.group) != (&self.kind.resource, &self.kind.group)
             || !(self.namespace.is_empty() || change.key.namespace == self.namespace)
@@ -72,7 +72,7 @@ impl WatchRequest {
         ("BOOKMARK", Arc::new(object))
     }
 
-    /// The events after `position` up to `limit`, and where that is; or the refusal that ends the watch.
+    /// Returns the events after `position` up to `limit` and the new position, or the error that ends the watch.
     fn events(&self, store: &Store, position: Option<u64>, limit: u64) -> Result<(Vec<Event>, u64), StatusError> {
         let Some(position) = position else {
             let options = ListOptions {
@@ -99,7 +99,7 @@ fn line(event: &Event) -> Bytes {
     Bytes::from(text)
 }
 
-/// A watch at work. It reads the store itself, whenever it is polled.
+/// An active watch. It reads the store whenever it is polled.
 pub struct WatchStream {
     cluster: Arc<Cluster>,
     server: usize,
@@ -119,7 +119,7 @@ impl std::fmt::Debug for WatchStream {
 }
 
 impl WatchStream {
-    /// A watch at an API server; `stream` is the number after which a cut of that server ended it.
+    /// Starts a watch. It ends when the server's `watch_epoch` no longer equals the given one.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, server: usize, stream: u64, request: WatchRequest) -> Self {
         let end = Box::pin(crate::clock::sleep(request.timeout));
@@ -128,7 +128,7 @@ impl WatchStream {
         Self { cluster, server, epoch: stream, request, position, queue: VecDeque::new(), end, bookmark, done: false }
     }
 
-    /// Takes what is new into the queue. Answers whether the stream was cut.
+    /// Queues new events. Returns whether the stream was cut off.
     fn fill(&mut self, context: &Context<'_>) -> bool {
         let mut inner = self.cluster.lock();
         let Some(server) = inner.servers.get(self.server) else { return true };
@@ -152,7 +152,7 @@ impl WatchStream {
         false
     }
 
-    /// The next event; none at the end, an error where it was cut off.
+    /// The next event, `None` at the end, or an error if the stream was cut off.
     pub fn poll_event(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Event, std::io::Error>>> {
         loop {
             if let Some(event) = self.queue.pop_front() {

@@ -1,4 +1,4 @@
-//! Validating webhooks of `pods/eviction`, as doubles that can be set: which pods they guard, what they say, how often.
+//! Fake validating webhooks for `pods/eviction`, with a configurable pod selector, message and number of denials.
 
 use serde_json::Value;
 
@@ -8,21 +8,21 @@ use super::select::Labels;
 /// A webhook that refuses evictions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhook {
-    /// Its name, as its configuration has it.
+    /// The name in the webhook configuration.
     pub name: String,
-    /// The namespace of the pods that it guards.
+    /// The namespace of the pods it matches.
     pub namespace: String,
-    /// The label and its value of the pods that it guards.
+    /// The label key and value of the pods it matches.
     pub label: (String, String),
-    /// What it says.
+    /// The denial message.
     pub message: String,
-    /// The code that it answers with; less than 400 becomes 400, as the API server has it.
+    /// The status code. Like the real API server, the fake raises codes below 400 to 400.
     pub code: u16,
-    /// How often it still refuses; none: always.
+    /// The number of remaining denials; `None` means unlimited.
     pub left: Option<u32>,
 }
 
-/// What a webhook is asked.
+/// The eviction that a webhook reviews.
 pub(super) struct EvictionReview<'a> {
     pub(super) namespace: &'a str,
     pub(super) name: &'a str,
@@ -34,18 +34,18 @@ pub(super) struct EvictionReview<'a> {
 pub struct Webhooks(Vec<Webhook>);
 
 impl Webhooks {
-    /// Adds a webhook; one of the same name makes way.
+    /// Adds a webhook, replacing any with the same name.
     pub fn set(&mut self, webhook: Webhook) {
         self.remove(&webhook.name);
         self.0.push(webhook);
     }
 
-    /// Takes a webhook away.
+    /// Removes a webhook.
     pub fn remove(&mut self, name: &str) {
         self.0.retain(|known| known.name != name);
     }
 
-    /// Asks those that guard a pod; one that is gone is guarded by nobody.
+    /// Calls the webhooks that match a pod. A missing pod matches none.
     pub(super) fn review(&mut self, review: &EvictionReview<'_>, pod: Option<&Value>) -> Result<(), StatusError> {
         let Some(pod) = pod else { return Ok(()) };
         for webhook in &mut self.0 {

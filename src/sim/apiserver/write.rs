@@ -10,12 +10,12 @@ use super::object::At as _;
 use super::patch::PatchType;
 use super::{Context, ObjectKey, Store, managed, object};
 
-/// What of an object a write addresses.
+/// The part of an object that a write targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// The object; its status is left alone where the kind has a status subresource.
+    /// The main resource. The status is ignored if the kind has a status subresource.
     Main,
-    /// `/status`; the specification is left alone.
+    /// `/status`. The spec is ignored.
     Status,
 }
 
@@ -23,7 +23,7 @@ impl Store {
     /// Creates an object.
     ///
     /// # Errors
-    /// 404 without its namespace, 409 if the name is taken, 422 without a name.
+    /// 404 if the namespace is missing, 409 if the name is taken, 422 without a name.
     pub fn create(
         &mut self,
         kind: &Kind,
@@ -103,7 +103,7 @@ impl Store {
         if let Some(map) = object.as_object_mut() {
             map.insert("apiVersion".to_owned(), json!(kind.api_version()));
             map.insert("kind".to_owned(), json!(kind.kind));
-            // A Node that is POSTed with a status keeps it (measured); everybody else's is dropped.
+            // The real server keeps the status of a new Node and drops that of other kinds.
             if kind.status && kind.resource != "nodes" {
                 map.remove("status");
             }
@@ -135,7 +135,7 @@ impl Store {
     /// Replaces an object (PUT).
     ///
     /// # Errors
-    /// 404, 409 for a stale resourceVersion or another uid, 422 where the kind demands a resourceVersion.
+    /// 404, 409 for a stale resourceVersion or a different UID, 422 if a required resourceVersion is missing.
     pub fn update(
         &mut self,
         kind: &Kind,
@@ -174,8 +174,8 @@ impl Store {
     /// Patches an object.
     ///
     /// # Errors
-    /// 404; 409 if the patch names a stale resourceVersion; 422 if a JSON patch does not apply or the uid differs;
-    /// 415 for a form that is not spoken.
+    /// 404; 409 for a stale resourceVersion; 422 if a JSON patch does not apply or the UID differs; 415 for an
+    /// unsupported patch type.
     #[expect(clippy::too_many_arguments, reason = "they are the parts of one request")]
     pub fn patch(
         &mut self,
@@ -257,7 +257,7 @@ impl Store {
         self.put(key, Some(new)).ok_or_else(|| StatusError::new(500, "InternalError", "the object was not stored"))
     }
 
-    /// Removes an object for good, and what hangs on it in the API server itself.
+    /// Removes an object permanently. Removing a CRD also removes its custom resources.
     pub(super) fn purge(&mut self, key: &ObjectKey) -> Result<Arc<Value>, StatusError> {
         let last = self.put(key.clone(), None);
         let last = last.ok_or_else(|| StatusError::new(500, "InternalError", "the object was not there"))?;
@@ -287,10 +287,10 @@ fn main_part(kind: &Kind, old: &Value, mut new: Value) -> Value {
     new
 }
 
-/// The status of `new` on all the rest of `old`. Built-in kinds take labels and annotations along (their status
-/// strategies only restore the spec), custom ones restore all metadata (measured).
+/// Combines the status of `new` with the rest of `old`. As on the real server, built-in kinds also take the new labels
+/// and annotations (their status strategies reset only the spec), while custom kinds keep all old metadata.
 fn status_part(kind: &Kind, old: &Value, mut new: Value) -> Value {
-    // The old status may be the greatest part of the object: it is not copied first.
+    // Avoid cloning the old status, which may be the largest part of the object.
     let kept = old.as_object().into_iter().flatten().filter(|(key, _)| key.as_str() != "status");
     let mut object: Value = kept.map(|(key, value)| (key.clone(), value.clone())).collect();
     if let (Some(map), Some(status)) =
@@ -307,7 +307,7 @@ fn status_part(kind: &Kind, old: &Value, mut new: Value) -> Value {
     object
 }
 
-/// System fields stay as they are, whatever a client writes.
+/// Preserves the fields that clients cannot change.
 fn preserve_system_fields(old: &Value, new: &mut Value) {
     for field in [
         "uid",
@@ -336,7 +336,7 @@ fn preserve_system_fields(old: &Value, new: &mut Value) {
             Value::Array(list) => list.is_empty(),
             other => other.is_null(),
         };
-        // Empty is not stored (omitempty), so it must not look like a change.
+        // Empty values are not stored (omitempty), so they must not count as a change.
         if metadata.get(field).is_some_and(empty) {
             metadata.remove(field);
         }

@@ -1,4 +1,4 @@
-//! What is wrong with a night: a broken invariant, or an end that is none.
+//! Checks a simulation for invariant violations and invalid end states.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,14 @@ use crate::scenarios::SimulationResult;
 use crate::scenarios::kured::{KuredResult, NODES, Run};
 use crate::scenarios::round::RoundResult;
 
-/// Something that is wrong with a night.
+/// A failed check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedCheck {
-    /// The name of an invariant, or what of the end is not as it must be.
+    /// The name of the invariant or end-state rule.
     pub rule: String,
-    /// The step of the night, for an invariant.
+    /// The step that violated the invariant.
     pub step: Option<u64>,
-    /// What was done, with names.
+    /// What happened, naming the objects involved.
     pub what: String,
 }
 
@@ -31,8 +31,7 @@ impl FailedCheck {
     }
 }
 
-/// What is wrong with the end of a night: the run is over or held, what it has to tell was told, and nothing of ours is
-/// left elsewhere.
+/// Checks the end state: the run is finished or Held, its notifications were delivered, and maint left nothing behind.
 #[must_use]
 pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     let end = &result.end;
@@ -40,17 +39,17 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     let notified = result.record().and_then(|record| record.status).is_some_and(|status| {
         !status.outbox.is_empty() && status.outbox.iter().all(|entry| !entry.delivered_to.is_empty())
     });
-    // Storage may heal for longer than a night lasts; what never ends is found by its deadline.
+    // Storage may need longer to recover than the simulation lasts. The deadline catches a run that never ends.
     let heals = end.phase == "Settling" && deadline(result) > result.history.steps.last().map(|step| step.at);
     let left = end.annotations.contains("maint.dev/owner") || end.finalizer || end.action_pods > 0;
     let rules = [
         ("an invariant was broken", result.violations.is_empty()),
-        ("neither over nor held", finished || heals || end.phase == "Held"),
-        ("not told", notified),
+        ("neither finished nor Held", finished || heals || end.phase == "Held"),
+        ("notifications not delivered", notified),
         ("booted twice", end.boots <= 1),
         ("other nodes were touched", end.others_untouched),
-        ("something of ours is left", !finished || !left),
-        ("the cordon is not as it should be", !finished || end.unschedulable == (end.outcome == "NodeOnHold")),
+        ("maint left objects or metadata behind", !finished || !left),
+        ("the cordon does not match the outcome", !finished || end.unschedulable == (end.outcome == "NodeOnHold")),
         (
             "proven, and did not succeed, or the other way round",
             !finished || end.verified == (end.phase == "Succeeded"),
@@ -63,7 +62,7 @@ fn deadline(result: &SimulationResult) -> Option<Timestamp> {
     result.record()?.status.as_ref()?.deadline.as_ref()?.instant()
 }
 
-/// Pods that were asked for so often that somebody runs hot: more than a dozen evictions of one uid within ten seconds.
+/// The UIDs of pods with more than 12 eviction requests within ten seconds, which indicates a hot loop.
 #[must_use]
 pub fn eviction_hot_loops(result: &SimulationResult) -> Vec<String> {
     let mut by_uid: BTreeMap<String, Vec<Timestamp>> = BTreeMap::new();
@@ -75,12 +74,12 @@ pub fn eviction_hot_loops(result: &SimulationResult) -> Vec<String> {
     by_uid.into_iter().filter(|(_, times)| crowded(times)).map(|(uid, _)| uid).collect()
 }
 
-/// What is wrong with the end of a night with kured.
+/// Checks the end state of a simulation with kured.
 #[must_use]
 pub fn kured_end_state_failures(result: &KuredResult) -> Vec<String> {
     let mut found = Vec::new();
     if !result.finished {
-        found.push("it did not come to rest".to_owned());
+        found.push("the simulation did not settle".to_owned());
     }
     for node in NODES {
         let rebooted = result.end.boots.get(node).is_some_and(|boots| *boots > 0);
@@ -91,13 +90,13 @@ pub fn kured_end_state_failures(result: &KuredResult) -> Vec<String> {
             _ => !run.outcome.is_empty(),
         });
         if !rebooted && !reason {
-            found.push(format!("{node} was not rebooted, and there is no reason: {why:?}"));
+            found.push(format!("{node} was not rebooted and no reason was reported: {why:?}"));
         }
     }
     found
 }
 
-/// All that is wrong with a night.
+/// All failed checks of a simulation without kured.
 pub(super) fn plain(result: &SimulationResult) -> Vec<FailedCheck> {
     let mut found: Vec<FailedCheck> = result.violations.iter().map(FailedCheck::broken).collect();
     let ends = end_state_failures(result)
@@ -105,36 +104,37 @@ pub(super) fn plain(result: &SimulationResult) -> Vec<FailedCheck> {
         .filter(|failure| *failure != "an invariant was broken" && !is_caused_by_fault(failure, result));
     found.extend(ends.map(|failure| {
         let end = &result.end;
-        FailedCheck::end(failure, format!("the record is {} {}, after {} boots", end.phase, end.outcome, end.boots))
+        let boots = maint_core::text::count(end.boots, "boot");
+        FailedCheck::end(failure, format!("the Maintenance is {} {} after {boots}", end.phase, end.outcome))
     }));
-    found.extend(eviction_hot_loops(result).into_iter().map(|uid| FailedCheck::end("evicted again and again", uid)));
+    found.extend(eviction_hot_loops(result).into_iter().map(|uid| FailedCheck::end("eviction hot loop", uid)));
     found
 }
 
-/// Whether what is odd about an end was somebody else's doing. What befell the night counts, also where no replica had a
-/// part in it: a node may boot after its run is over.
+/// Whether an injected fault explains an unexpected end state. Faults that no replica observed count too, because a
+/// node may reboot after its run has finished.
 fn is_caused_by_fault(failure: &str, result: &SimulationResult) -> bool {
     let injected = |kind| result.injected.iter().any(|(_, what)| *what == kind);
-    // A boot that nobody asked for is not the run's, and the mark of a proof is of the boot before it.
+    // An unrequested reboot is not part of the run, and the verification mark refers to the previous boot.
     let boots = failure == "booted twice" || failure.starts_with("proven");
-    // A hold can come between the decision to cordon and the cordon, which then is not made; or during a back-out for
-    // another reason, whose cordon then stays. Either has to be said.
+    // A hold can arrive between the decision to cordon and the cordon, which is then skipped. It can also arrive during
+    // a back-out for another reason, and the cordon then stays. maint must report both cases.
     let expected_text =
-        if result.end.unschedulable { "stays cordoned, since it is on hold" } else { "it is not cordoned" };
+        if result.end.unschedulable { "stays cordoned because it is on hold" } else { "it is not cordoned" };
     let cordon =
         failure.starts_with("the cordon") && injected(FaultKind::Holds) && result.details().contains(expected_text);
     boots && injected(FaultKind::RebootsUnasked) || cordon
 }
 
-/// All that is wrong with a night with kured.
+/// All failed checks of a simulation with kured.
 pub(super) fn kured(result: &KuredResult) -> Vec<FailedCheck> {
     let mut found: Vec<FailedCheck> = result.violations.iter().map(FailedCheck::broken).collect();
-    found.extend(kured_end_state_failures(result).into_iter().map(|what| FailedCheck::end("no good end", what)));
+    found.extend(kured_end_state_failures(result).into_iter().map(|what| FailedCheck::end("invalid end state", what)));
     found
 }
 
-/// All that is wrong with a round.
+/// All failed checks of a round.
 pub(super) fn round(round: &RoundResult) -> Vec<FailedCheck> {
-    let left = round.end.left.iter().map(|what| FailedCheck::end("no good end", what.clone()));
+    let left = round.end.left.iter().map(|what| FailedCheck::end("invalid end state", what.clone()));
     round.violations.iter().map(FailedCheck::broken).chain(left).collect()
 }

@@ -1,5 +1,5 @@
-//! What a seed is: a family, a scenario, and a random part of all kinds of trouble. How bad each would be is drawn whether
-//! it is there or not, so that a night without one of them is else the same night.
+//! Derives a simulation from a seed: a family, a scenario and a random subset of fault kinds. Parameters are generated
+//! for disabled faults too, so removing one fault leaves the rest of the simulation unchanged.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,38 +11,38 @@ use crate::scenarios::kured::Chaos;
 use crate::scenarios::round::Shape;
 use crate::scenarios::{Plan, SCENARIOS, Scenario};
 
-/// A kind is there in so many of a thousand nights that can have it.
+/// The probability, per thousand, that an applicable fault kind is enabled.
 const SWARM: u32 = 330;
-/// Kinds that end a run at its deadline are there less often: they hide what comes later in a run.
+/// The lower probability for faults that last until a run's deadline, because they hide its later phases.
 const SWARM_ENDLESS: u32 = 60;
-/// Scenarios whose drain can be made hard; the first ones more often.
+/// Scenarios that support drain faults. Repeated entries are picked more often.
 const DRAINED: &[&str] = &["drain", "drain", "drain", "back-out", "cancelled", "halted", "command", "on-hold"];
 
-/// The night of a seed.
+/// The simulation that a seed generates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SimulationCase {
     /// The seed.
     pub seed: u64,
-    /// Which nights it is one of.
+    /// The simulation family.
     pub family: Family,
-    /// The name of its scenario; that of its family where it has none.
+    /// The scenario name, or the family name if there is no scenario.
     pub scenario: &'static str,
-    /// The kinds of trouble that it can have.
+    /// The enabled fault kinds.
     pub kinds: BTreeSet<FaultKind>,
 }
 
 impl SimulationCase {
-    /// The night of a seed.
+    /// Generates the case for a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         Self::within(None, seed)
     }
 
-    /// The same in one family, whichever the seed would draw.
+    /// Generates the case for a seed, in `family` if one is given.
     #[must_use]
     pub fn within(family: Option<Family>, seed: u64) -> Self {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
-        // Of a hundred nights. Those of kured and rounds are few since they are long.
+        // Percentages. The kured and round families are rare because they take long.
         let family = family.unwrap_or(match random.below(100) {
             ..52 => Family::Plain,
             52..82 => Family::Drains,
@@ -61,7 +61,7 @@ impl SimulationCase {
         Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds }
     }
 
-    /// The same night without a kind of trouble.
+    /// The same case without one fault kind.
     #[must_use]
     pub fn without(&self, kind: FaultKind) -> Self {
         let mut other = self.clone();
@@ -69,7 +69,7 @@ impl SimulationCase {
         other
     }
 
-    /// What is played, where no kured is.
+    /// The scenario and plan of a simulation without kured.
     #[must_use]
     pub(super) fn plan(&self) -> Option<(&'static Scenario, Plan)> {
         let scenario = Scenario::named(self.scenario)?;
@@ -77,7 +77,7 @@ impl SimulationCase {
         let has = |kind| self.kinds.contains(&kind);
         let mut often = |list: &[u32]| random.pick(list).unwrap_or(0);
         let chances = Chances::drawn(4, || often(&[1, 3, 8, 20])).only(has);
-        // A night has a handful of evictions.
+        // A simulation has only a few evictions.
         let all = &[20, 60, 150, 400];
         let choices = |kind| if kind == FaultKind::EvictionHangBefore { &all[..3] } else { &all[..] };
         let evictions = Chances::drawn_for_evictions(|kind| often(choices(kind))).only(has);
@@ -91,7 +91,7 @@ impl SimulationCase {
         ))
     }
 
-    /// What is played in a round.
+    /// The shape and plan of a round.
     #[must_use]
     pub(super) fn round(&self) -> (Shape, Plan) {
         let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x0070_0d5e);
@@ -103,14 +103,14 @@ impl SimulationCase {
         (shape, Plan { seed: self.seed, chances, events, chaos, ..Plan::default() })
     }
 
-    /// What is played with kured.
+    /// The faults of a simulation with kured.
     #[must_use]
     pub(super) fn chaos(&self) -> Chaos {
         Chaos::of(self.seed).only(&self.kinds)
     }
 }
 
-/// A part of the kinds that a family can have.
+/// A random subset of the fault kinds that a family supports.
 fn swarm(family: Family, random: &mut Random) -> BTreeSet<FaultKind> {
     let mut kinds = BTreeSet::new();
     for kind in FaultKind::ALL.iter().filter(|kind| kind.families().contains(&family)) {

@@ -1,29 +1,29 @@
-//! Shrinking: one kind of trouble after another is taken away as long as the same rule is still broken.
+//! Shrinks a failing simulation by removing one fault kind at a time while the same rule still fails.
 
 use super::{Outcome, SimulationCase, simulate};
 use crate::scenarios::Transport;
 
-/// How often all kinds are tried: what one kind hid may be needless once another one is gone.
+/// The maximum number of passes. Removing one fault kind can make another unnecessary.
 const ROUNDS: usize = 3;
 
-/// A bad night that was shrunk.
+/// The result of shrinking.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shrunk {
-    /// The night with as little trouble as breaks the same rule.
+    /// The smallest simulation found that fails the same rule.
     pub outcome: Outcome,
-    /// Nights that were played for it.
+    /// The number of simulations run while shrinking.
     pub simulations: u64,
 }
 
-/// Shrinks a bad night.
+/// Shrinks a failing simulation.
 ///
 /// # Errors
-/// As [`simulate`].
+/// See [`simulate`].
 pub fn shrink(transport: Transport, bad: &Outcome) -> std::io::Result<Shrunk> {
     shrink_by(bad, |case| simulate(transport, case, true))
 }
 
-/// Shrinks with whatever plays nights.
+/// Shrinks with the given simulation function.
 pub(super) fn shrink_by(
     bad: &Outcome,
     mut simulate: impl FnMut(&SimulationCase) -> std::io::Result<Outcome>,

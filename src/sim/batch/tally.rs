@@ -1,31 +1,31 @@
-//! What many nights came to. The order in which they are added does not show.
+//! Aggregates simulation outcomes, independently of their order.
 
 use std::collections::BTreeMap;
 
 use super::Outcome;
 use crate::faults::{Family, FaultKind};
 
-/// What many nights came to.
+/// The totals of a batch of simulations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Nights of each family.
+    /// The number of simulations per family.
     pub simulations: BTreeMap<Family, u64>,
     /// How runs ended.
     pub ends: BTreeMap<String, u64>,
     /// How often each kind was hit.
     pub hits: BTreeMap<FaultKind, u64>,
-    /// In how many nights each kind was hit.
+    /// The number of simulations in which each fault kind occurred.
     pub simulations_hit: BTreeMap<FaultKind, u64>,
-    /// Steps of all nights.
+    /// Total steps.
     pub steps: u64,
-    /// Virtual seconds of all nights.
+    /// Total virtual seconds.
     pub seconds: i64,
-    /// The bad nights, by seed.
+    /// The failed simulations, by seed.
     pub failed: BTreeMap<u64, Outcome>,
 }
 
 impl Tally {
-    /// Adds a night.
+    /// Adds an outcome.
     pub fn add(&mut self, outcome: Outcome) {
         *self.simulations.entry(outcome.case.family).or_insert(0) += 1;
         for end in &outcome.ends {
@@ -42,19 +42,19 @@ impl Tally {
         }
     }
 
-    /// All nights.
+    /// The number of simulations.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.simulations.values().sum()
     }
 
-    /// Rules that were broken, over all nights.
+    /// The total number of failed checks.
     #[must_use]
     pub fn violations(&self) -> usize {
         self.failed.values().map(|outcome| outcome.failures.len()).sum()
     }
 
-    /// Kinds that nobody was hit by.
+    /// The fault kinds that never occurred.
     #[must_use]
     pub fn missed(&self) -> Vec<FaultKind> {
         FaultKind::ALL.iter().copied().filter(|kind| !self.hits.contains_key(kind)).collect()

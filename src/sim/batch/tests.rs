@@ -1,4 +1,4 @@
-//! Nights of all families by seed.
+//! Tests of seeded simulations in all families.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use super::shrink::shrink_by;
 use super::*;
 use crate::sample;
 
-/// Seeds among which every kind of trouble must be met.
+/// Every fault kind must occur within this many seeds.
 const SEEDS: u64 = 3_000;
 
-/// Only nights that can have a kind that is still missing are played; `maint sim` plays them all.
+/// Runs only the cases that enable a fault kind not yet seen. `maint sim` runs them all.
 #[test]
 fn all_families_pass_and_cover_every_fault_kind() {
     let mut tally = Tally::default();
@@ -25,22 +25,22 @@ fn all_families_pass_and_cover_every_fault_kind() {
     assert_eq!(tally.simulations.len(), Family::ALL.len());
 }
 
-/// Nights that once went wrong, and how. A seed stays its night only while the service sends the same requests, so each bug
-/// has a test of its own as well.
+/// Regression seeds and the bugs they exposed. A seed reproduces its simulation only while maint sends the same
+/// requests, so each bug also has its own test.
 const CORPUS: &[(Family, u64, &str)] = &[
-    (Family::Plain, 8102, "the judge did not know that a hold keeps the cordon of a cancelled run"),
-    (Family::Drains, 6417, "failures that took turns reset the wait before the next eviction"),
-    (Family::Kured, 90, "it did not come to rest"),
-    (Family::Kured, 514, "a cordon that stayed for a hold was not told"),
-    (Family::Kured, 1564, "kured dropped our mark from its list of locks, and our entries stayed"),
-    (Family::Kured, 1659, "somebody uncordoned between a look and its eviction"),
-    (Family::Rounds, 35, "a spare copy was taken for one that has no place to move to"),
+    (Family::Plain, 8102, "the checker did not allow a hold to keep the cordon of a cancelled run"),
+    (Family::Drains, 6417, "alternating failures reset the eviction backoff"),
+    (Family::Kured, 90, "the simulation did not settle"),
+    (Family::Kured, 514, "a cordon retained for a hold was not reported"),
+    (Family::Kured, 1564, "kured dropped maint's marker from its lock list, and maint's entries remained"),
+    (Family::Kured, 1659, "the node was uncordoned between an observation and the eviction"),
+    (Family::Rounds, 35, "a spare replica was treated as one that cannot be moved"),
     (Family::Rounds, 159, "the same, after one back-out"),
-    (Family::Rounds, 130, "a deleted record took its last message with it"),
+    (Family::Rounds, 130, "a deleted Maintenance lost its last notification"),
     (Family::Rounds, 246, "the same"),
     (Family::Rounds, 386, "pods were evicted seconds after the Node was replaced"),
-    (Family::Rounds, 607, "the same after a person's uncordon"),
-    (Family::Rounds, 1_173_450_934_509, "a leader was asked for while both replicas were still frozen"),
+    (Family::Rounds, 607, "the same after a manual uncordon"),
+    (Family::Rounds, 1_173_450_934_509, "a leader was expected while both replicas were still frozen"),
 ];
 
 #[test]
@@ -48,13 +48,13 @@ fn regression_seeds_pass() {
     for (family, seed, bug) in CORPUS {
         let outcome =
             simulate(Transport::Typed, &SimulationCase::within(Some(*family), *seed), false).expect("a runtime");
-        assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, once: {bug}\n{}", outcome.details);
+        assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, regression: {bug}\n{}", outcome.details);
     }
     println!("figure sim.corpus {} nights", CORPUS.len());
 }
 
-/// The checks find the same in both shells. Runs need not end alike: a fault befalls the n-th request, and the real client
-/// sends those of one instant in another order.
+/// Both transports must produce the same check results. Runs may end differently, because a fault hits the n-th request
+/// and the real client orders simultaneous requests differently.
 #[test]
 fn both_transports_report_the_same_failures() {
     let (seeds, mut alike) = (sample::or_full(2, 100), 0);
@@ -66,7 +66,7 @@ fn both_transports_report_the_same_failures() {
     }
     println!("figure sim.shells.same_findings {seeds} seeds");
     println!("figure sim.shells.same_ends {alike} seeds");
-    assert!(alike > seeds / 2, "the shells play other nights");
+    assert!(alike > seeds / 2, "the transports diverge on too many seeds");
 }
 
 #[test]
@@ -79,11 +79,11 @@ fn seed_is_deterministic_and_uses_only_its_familys_faults() {
     }
 }
 
-/// An outcome that breaks a rule as long as some kinds are there.
+/// An outcome that fails one rule as long as all `needed` fault kinds are enabled.
 fn fake_outcome(case: &SimulationCase, needed: &[FaultKind]) -> Outcome {
     let broken = needed.iter().all(|kind| case.kinds.contains(kind));
     let failure = |rule: &str| FailedCheck { rule: rule.to_owned(), step: Some(7), what: "it was".to_owned() };
-    // Another rule breaks where this one does not.
+    // Otherwise a different rule fails.
     let rule = if broken { "safe-evictions" } else { "max-unavailable" };
     Outcome {
         case: case.clone(),

@@ -1,4 +1,5 @@
-//! The horizontal pod autoscaler in a cluster without load: it holds floors, and is inert without metrics.
+//! A fake HorizontalPodAutoscaler controller for an idle cluster. It enforces `minReplicas` and is otherwise inactive
+//! without metrics.
 
 use std::time::Duration;
 
@@ -13,10 +14,10 @@ use crate::invariants::views::label;
 
 /// `--horizontal-pod-autoscaler-sync-period`
 const PERIOD: Duration = Duration::from_secs(15);
-/// A new metrics server has nothing to tell before its second scrape.
+/// A new metrics server reports nothing before its second scrape.
 const WARM_UP: SignedDuration = SignedDuration::from_secs(30);
 
-/// One look at all autoscalers.
+/// Reconciles all autoscalers.
 pub fn reconcile(store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(PERIOD, ClusterEvent::Autoscalers)];
     let measured = store.all("", "pods").any(|pod| serves_metrics(pod, now));
@@ -28,7 +29,7 @@ pub fn reconcile(store: &Store, now: Timestamp) -> Vec<Write> {
         let replicas = target.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1);
         let mut new = Value::clone(scaler);
         new["status"]["currentReplicas"] = json!(replicas);
-        // Below the floor it scales without asking for metrics, and leaves the condition as it was.
+        // Below `minReplicas`, the controller scales without reading metrics and leaves the condition unchanged.
         if replicas < floor {
             writes.push(scaled(key, target, floor));
         } else if measured {
@@ -42,7 +43,7 @@ pub fn reconcile(store: &Store, now: Timestamp) -> Vec<Write> {
     writes
 }
 
-/// A Deployment with so many replicas.
+/// Scales a Deployment to `replicas`.
 pub fn scaled(key: ObjectKey, deployment: &Value, replicas: i64) -> Write {
     let mut new = deployment.clone();
     new["spec"]["replicas"] = json!(replicas);

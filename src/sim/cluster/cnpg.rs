@@ -1,4 +1,5 @@
-//! The operator of CloudNativePG: instances that keep apart, their budgets, switchover from a cordoned node, failover.
+//! A fake CloudNativePG operator: instances with anti-affinity, their budgets, switchover from a cordoned node, and
+//! failover.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -10,7 +11,7 @@ use crate::invariants::views::{is_cordoned, label};
 
 const ROLE: &str = "cnpg.io/instanceRole";
 
-/// One look at a cluster. A primary moves in two: it is named as the target, then it takes over.
+/// Reconciles a cluster. A switchover takes two steps: the new primary is named as the target, then it takes over.
 pub fn reconcile(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
     let Some(cluster) = store.object(key) else { return Vec::new() };
     let desired = cluster.at("/spec/instances").and_then(Value::as_u64).unwrap_or(1);
@@ -55,7 +56,7 @@ pub fn reconcile(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) 
     writes
 }
 
-/// A primary that is gone is replaced at once; one on a cordoned node only while all instances are ready.
+/// A lost primary is replaced immediately. One on a cordoned node is replaced only while all instances are ready.
 fn next_primary<'a>(store: &Store, primary: &'a str, ready: &[&'a Value], complete: bool) -> &'a str {
     let stays = |pod: &Value| {
         store.object(&ObjectKey::node(object::text(pod, "/spec/nodeName"))).is_some_and(|node| !is_cordoned(node))
@@ -73,7 +74,7 @@ fn metadata(cluster: &Value, name: &str, role: &str) -> Value {
             "uid": object::uid(cluster), "controller": true}]})
 }
 
-/// A pod as `podAntiAffinityType: required` makes it.
+/// An instance pod with `podAntiAffinityType: required`.
 fn instance(cluster: &Value, name: &str, role: &str) -> Value {
     let apart = json!({"topologyKey": "kubernetes.io/hostname",
         "labelSelector": {"matchLabels": {"cnpg.io/cluster": object::name(cluster)}}});

@@ -1,4 +1,4 @@
-//! Workload, disruption and EndpointSlice controllers, as small as they can be.
+//! Minimal workload, disruption and EndpointSlice controllers.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, Store, object};
 
-/// After this long a name in `disruptedPods` is taken for a pod that was not evicted after all.
+/// After this time, a pod in `disruptedPods` is assumed not to have been evicted.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
 
 fn number(value: &Value, pointer: &str) -> i64 {
@@ -30,7 +30,7 @@ fn is_active(pod: &Value) -> bool {
     !object::is_deleting(pod) && !matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
 }
 
-/// A controller's look at its workload.
+/// Reconciles a workload.
 pub fn workload(state: &mut State, store: &Store, key: &ObjectKey) -> Vec<Write> {
     let Some(found) = store.object(key) else { return Vec::new() };
     if object::is_deleting(found) {
@@ -106,7 +106,7 @@ fn replicas(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, ui
     let all = owned(store, "", "pods", key, uid);
     let living: Vec<&Value> = all.iter().copied().filter(|pod| is_active(pod)).collect();
     let count = |ready: bool| living.iter().filter(|pod| !ready || object::is_true(pod, "Ready")).count();
-    // As in `computeReplicaStatus`: pods of a StatefulSet that are ending count as ready, and are in none of its revisions.
+    // As in `computeReplicaStatus`, terminating StatefulSet pods count as ready but belong to no revision.
     let ready = all.iter().filter(|pod| object::is_true(pod, "Ready")).count();
     let ready = if ordinal { ready } else { count(true) };
     let mut members = vec![
@@ -205,7 +205,7 @@ fn budget(store: &Store, budget: &Value, now: Timestamp) -> Write {
     let allowed = if expected > 0 && failed.is_none() { (healthy - desired).max(0) } else { 0 };
     let mut new = budget.clone();
     let status = object::map(&mut new, "status");
-    // What the controller cannot judge stays unobserved (`failSafe`).
+    // A failed sync does not update `observedGeneration` (`failSafe`).
     if failed.is_none() {
         status.insert("observedGeneration".to_owned(), json!(number(budget, "/metadata/generation")));
     }
@@ -231,8 +231,8 @@ fn budget(store: &Store, budget: &Value, now: Timestamp) -> Write {
     Write::Put(ObjectKey::new("policy", "poddisruptionbudgets", namespace, object::name(budget)), new)
 }
 
-/// Why the controller cannot tell how many pods there should be: all but a number as `minAvailable` asks each pod's
-/// owner for its scale.
+/// Why the controller cannot compute the expected pod count. Every form except an integer `minAvailable` needs the
+/// scale of each pod's owner.
 fn sync_failure(budget: &Value, pods: &[&Value]) -> Option<String> {
     let least = budget.at("/spec/minAvailable").filter(|value| !value.is_null());
     if least.is_some_and(|least| !least.is_string()) {
@@ -247,8 +247,8 @@ fn sync_failure(budget: &Value, pods: &[&Value]) -> Option<String> {
     })
 }
 
-/// Expected pods and desired healthy ones. A number as `minAvailable` counts the pods themselves; the other forms
-/// ask the owners for their replicas. Percentages round up.
+/// Returns the expected and the desired healthy pod counts. An integer `minAvailable` counts the pods; the other forms
+/// use the owners' replicas. Percentages round up.
 fn budget_targets(store: &Store, budget: &Value, pods: &[&Value]) -> (i64, i64) {
     let mut owners: BTreeMap<ObjectKey, i64> = BTreeMap::new();
     for pod in pods {

@@ -1,4 +1,4 @@
-//! Small clusters to start from.
+//! Fixtures for small clusters.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::apiserver::http::Inner;
 use crate::apiserver::kinds::Kind;
 use crate::random::Random;
 
-/// A node as k3s has it; `server` nodes are control plane and etcd members.
+/// A k3s node. `server` nodes are control plane and etcd members.
 #[must_use]
 pub fn node(name: &str, address: &str, server: bool, boot_id: &str, now: Timestamp) -> Value {
     let mut labels = json!({"kubernetes.io/hostname": name, "kubernetes.io/os": "linux"});
@@ -50,7 +50,7 @@ pub fn register(store: &mut Store) {
     store.register(kind("MaintenanceReport", "maintenancereports"));
 }
 
-/// Serves Longhorn's kinds and makes its namespace.
+/// Registers Longhorn's kinds and creates its namespace.
 pub fn register_longhorn(store: &mut Store, now: Timestamp) {
     for (name, resource) in [
         ("Volume", "volumes"),
@@ -73,7 +73,7 @@ pub fn register_longhorn(store: &mut Store, now: Timestamp) {
     store.seed(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": LONGHORN_NAMESPACE}}), now);
 }
 
-/// Serves CloudNativePG's clusters, and makes one with so many instances.
+/// Registers the CloudNativePG Cluster kind and creates a cluster with `instances` instances.
 pub fn database(store: &mut Store, name: &str, instances: usize, now: Timestamp) {
     let (group, version) = ("postgresql.cnpg.io".to_owned(), "v1".to_owned());
     store.register(Kind { group, version, namespaced: true, ..kind("Cluster", "clusters") });
@@ -89,7 +89,7 @@ pub const METRICS_SERVER: &str = "metrics-server";
 /// Longhorn's namespace.
 pub const LONGHORN_NAMESPACE: &str = "longhorn-system";
 
-/// A node of Longhorn with one disk, its running instance manager with these engines, and the budget of that.
+/// A Longhorn node with one disk, its running instance manager with these engines, and the instance manager's budget.
 #[must_use]
 pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3] {
     let since = crate::apiserver::object::seconds(now);
@@ -116,7 +116,7 @@ pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3]
     ]
 }
 
-/// Longhorn's own attachment of a volume, as its CSI driver asks for it.
+/// A Longhorn VolumeAttachment, as requested by the CSI driver.
 #[must_use]
 pub fn longhorn_attachment(volume: &str, node: &str) -> Value {
     json!({"apiVersion": "longhorn.io/v1beta2", "kind": "VolumeAttachment",
@@ -125,8 +125,8 @@ pub fn longhorn_attachment(volume: &str, node: &str) -> Value {
         "status": {}})
 }
 
-/// A healthy attached volume with a healthy replica on each of `nodes`, and its engine; static, but a test may
-/// edit every part of it.
+/// A healthy attached volume, its engine and a healthy replica on each of `nodes`. The objects are static unless a test
+/// edits them.
 #[must_use]
 pub fn volume(name: &str, nodes: &[&str], now: Timestamp) -> Vec<Value> {
     let since = crate::apiserver::object::seconds(now);
@@ -168,7 +168,7 @@ pub fn volume(name: &str, nodes: &[&str], now: Timestamp) -> Vec<Value> {
     found
 }
 
-/// A working autoscaler of CoreDNS with two replicas at least.
+/// An active CoreDNS autoscaler with a minimum of two replicas.
 #[must_use]
 pub fn autoscaler(now: Timestamp) -> Value {
     let since = crate::apiserver::object::seconds(now);
@@ -181,7 +181,7 @@ pub fn autoscaler(now: Timestamp) -> Value {
             condition("AbleToScale", "ReadyForNewScale"), condition("ScalingActive", "ValidMetricFound")]}})
 }
 
-/// Three servers, CoreDNS twice with its Service and budget, a web application, and one DaemonSet.
+/// Three servers, two CoreDNS replicas with a Service and a budget, a web application and one DaemonSet.
 pub fn three_servers(inner: &mut Inner, seed: u64, now: Timestamp) {
     let mut random = Random::new(seed);
     register(&mut inner.store);
@@ -210,7 +210,7 @@ pub fn three_servers(inner: &mut Inner, seed: u64, now: Timestamp) {
     }
 }
 
-/// A Deployment and a budget that lets one pod go.
+/// A Deployment and a budget with `maxUnavailable: 1`.
 #[must_use]
 pub fn application(namespace: &str, name: &str, labels: &Value, replicas: i64) -> Vec<Value> {
     vec![

@@ -1,4 +1,4 @@
-//! What Kubernetes clears away by itself: objects whose owner is gone, pods of nodes that are gone or long unreachable.
+//! Garbage collection of orphaned objects, and of pods on deleted or long-unreachable nodes.
 
 use jiff::Timestamp;
 
@@ -22,8 +22,8 @@ pub fn collect(store: &Store) -> Vec<Write> {
     writes
 }
 
-/// Taint-based eviction: pods of a node that stayed unreachable are deleted, and end only when its kubelet is back. Those
-/// of DaemonSets tolerate the taint for ever.
+/// Taint-based eviction. Pods on a node that stays unreachable are deleted, but terminate only when its kubelet
+/// returns. DaemonSet pods tolerate the taint indefinitely.
 pub fn unreachable(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     let found = store.object(&ObjectKey::node(node)).filter(|node| !object::is_true(node, "Ready"));
     let Some(ready) = found.and_then(|node| object::condition(node, "Ready")) else { return Vec::new() };

@@ -1,7 +1,7 @@
-//! Longhorn, as far as a reboot meets it: instance managers and their budgets, and volumes that follow their pods.
+//! The parts of Longhorn that affect a reboot: instance managers, their budgets, and volumes that follow their pods.
 //!
-//! The model is typed and knows no store: `objects` says what it sees of the cluster and what the API shows of it, `volume`
-//! how copies fail and come back. The rules are longhorn-manager's with its default settings.
+//! The model is independent of the store. `objects` maps it to and from API objects, and `volume` models replica
+//! failure and rebuilds. The rules are those of longhorn-manager with default settings.
 
 mod objects;
 #[cfg(test)]
@@ -18,13 +18,13 @@ pub use volume::Volume;
 /// Setting `node-drain-policy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrainPolicy {
-    /// A node may go if each of its copies has a healthy twin elsewhere; the default.
+    /// A node can be drained if each of its replicas has a healthy counterpart elsewhere. The default.
     BlockIfLast,
-    /// The same, but copies of detached volumes do not count.
+    /// Like `BlockIfLast`, but ignores replicas of detached volumes.
     AllowIfStopped,
-    /// A cordon moves all copies away, and the node may go when none is left.
+    /// A cordon evicts all replicas, and the node can be drained when none is left.
     BlockForEviction,
-    /// A node may go once no volume is attached to it.
+    /// A node can be drained once no volume is attached to it.
     AlwaysAllow,
 }
 
@@ -39,14 +39,14 @@ impl DrainPolicy {
     }
 }
 
-/// What can be set.
+/// Longhorn settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Settings {
-    /// When the budget of an instance manager goes.
+    /// Determines when an instance manager's budget is removed.
     pub policy: DrainPolicy,
-    /// `replica-replenishment-wait-interval`: how long a failed copy is waited for before a new one is made.
+    /// `replica-replenishment-wait-interval`: how long to wait for a failed replica before creating a new one.
     pub replenishment: SignedDuration,
-    /// Percent of a copy that are rebuilt between two looks, 1 to 100.
+    /// Rebuild progress per reconcile, in percent (1 to 100).
     pub rebuild_step: u8,
 }
 
@@ -85,12 +85,12 @@ impl Member {
 
 type Members = BTreeMap<String, Member>;
 
-/// All of it.
+/// The Longhorn model.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Longhorn {
     /// May be changed at any time.
     pub settings: Settings,
-    /// By name, which is that of their claim too.
+    /// Volumes by name, which is also the name of their claim.
     pub volumes: BTreeMap<String, Volume>,
     members: Members,
 }
@@ -102,7 +102,7 @@ impl Longhorn {
         Self { settings, volumes, members: Members::new() }
     }
 
-    /// One look at the nodes, and at the node that each volume's pod is on.
+    /// Advances the model by one step, given the nodes and the node of each volume's pod.
     fn advance(&mut self, members: Members, claims: &BTreeMap<&str, &str>, now: Timestamp) {
         self.members = members;
         for (name, volume) in &mut self.volumes {

@@ -1,4 +1,4 @@
-//! Kubelets, reboots, the node lifecycle controller, and etcd's own report.
+//! Fake kubelets, reboots, the node lifecycle controller and etcd member conditions.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
 /// Tick of the etcd leader (k3s).
 const ETCD_TICK: Duration = Duration::from_secs(15);
 
-/// Whether something is at least so old, or never was.
+/// Whether `at` is unset or at least `age` ago.
 pub fn is_older(at: Option<Timestamp>, age: Duration, now: Timestamp) -> bool {
     let age = SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX);
     at.is_none_or(|at| now.duration_since(at) >= age)
@@ -40,7 +40,7 @@ fn renew(store: &Store, node: &str, now: Timestamp) -> Write {
     }
 }
 
-/// A kubelet's round: lease always, status when it is old or wrong.
+/// One kubelet sync. Always renews the lease, and updates the status if it is stale or not Ready.
 pub fn kubelet(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     let Some(found) = store.object(&ObjectKey::node(node)) else { return Vec::new() };
     let mut writes = vec![Write::Later(state.settings.lease_period, ClusterEvent::Kubelet(node.to_owned()))];
@@ -58,13 +58,13 @@ pub fn kubelet(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<
     writes
 }
 
-/// A node goes down: kubelet and API server with it; the slice of API servers shows it after `seen`.
+/// Powers off a node with its kubelet and API server. The API server EndpointSlice reflects this after `slice_delay`.
 pub fn power_off(state: &mut State, node: &str, slice_delay: Duration) -> Vec<Write> {
     state.down.insert(node.to_owned());
     stop_k3s(state, node, slice_delay)
 }
 
-/// The same while the node stays up.
+/// Stops the kubelet and API server while the node stays up.
 pub fn stop_k3s(state: &mut State, node: &str, slice_delay: Duration) -> Vec<Write> {
     state.servers_down.insert(node.to_owned());
     vec![
@@ -127,7 +127,7 @@ pub fn server_slice(state: &State, store: &Store) -> Vec<Write> {
     }
 }
 
-/// A node is back: new boot ID and Ready in one status, its pods start again, its terminating ones end.
+/// Boots a node. One status update sets the new boot ID and Ready. Its pods restart, and terminating pods finish.
 pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     if !state.down.remove(node) {
         return Vec::new();
@@ -198,10 +198,11 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
     new
 }
 
-/// The node lifecycle controller: a node whose lease is older than the grace period is Unknown, and so are its pods.
+/// The node lifecycle controller. A node whose lease is older than the grace period becomes Unknown, and its pods
+/// become unready.
 pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(state.settings.monitor_period, ClusterEvent::Monitor)];
-    // The lease of the controller manager that it is a part of, where the cluster has one.
+    // Renew the kube-controller-manager lease, if the cluster has one.
     let own = ObjectKey::new("coordination.k8s.io", "leases", "kube-system", "kube-controller-manager");
     if let Some(lease) = store.object(&own) {
         let mut lease = Value::clone(lease);
@@ -235,7 +236,7 @@ pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     writes
 }
 
-/// The taints that follow `spec.unschedulable` and the end of unreachability.
+/// Syncs the unschedulable taint with `spec.unschedulable`, and removes the unreachable taints from a Ready node.
 pub fn taints(store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     let key = ObjectKey::node(node);
     let Some(found) = store.object(&key) else { return Vec::new() };
@@ -266,7 +267,7 @@ fn set_taint(node: &mut Value, key: &str, effect: &str, present: bool, now: Time
     }
 }
 
-/// The etcd leader's report about every member; without quorum nobody writes it.
+/// The etcd leader updates the condition of every member. Nothing is written without quorum.
 pub fn etcd(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(ETCD_TICK, ClusterEvent::Etcd)];
     let labelled = |node: &&Value| node.at("/metadata/labels").and_then(|labels| labels.get(ETCD_LABEL)).is_some();

@@ -1,4 +1,4 @@
-//! What follows from a change: pure, one object at a time.
+//! Pure functions that map a change of one object to the events it triggers.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::{ClusterEvent, FINALIZER_ANNOTATION, START_ANNOTATION, STOP_ANNOTATIO
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 
-/// What will happen because an object became `after` (none: gone), and how soon.
+/// The events that a change triggers, with their delays. `after` is `None` for a deletion.
 pub fn triggered_events(
     key: &ObjectKey,
     before: Option<&Value>,
@@ -22,7 +22,7 @@ pub fn triggered_events(
         ("apps", "deployments" | "replicasets" | "statefulsets" | "daemonsets") => {
             let mut found = vec![(settings.reaction, ClusterEvent::Workload(key.clone()))];
             found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, ClusterEvent::Workload(owner))));
-            // An operator that has nothing to move looks again, as it would after any change of a node.
+            // An idle operator reconciles again, as it would after any node change.
             found.extend(
                 after.and_then(|set| Some((seconds(set, SWITCHOVER_ANNOTATION)?, ClusterEvent::Operator(key.clone())))),
             );
@@ -68,7 +68,7 @@ fn pod(
     let mut found = vec![(settings.budget_lag, ClusterEvent::Budgets), (settings.slice_lag, ClusterEvent::Slices)];
     found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, ClusterEvent::Workload(owner))));
     let Some(pod) = after else {
-        // Its place may be what another one waits for.
+        // A pending pod may be waiting for this one to leave its node.
         found.extend(
             before.and_then(|pod| pod.at("/spec/affinity")).map(|_| (settings.reaction, ClusterEvent::Schedule)),
         );

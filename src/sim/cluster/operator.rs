@@ -1,4 +1,4 @@
-//! The operator of a database, as small as it can be: it moves the primary away from a cordoned node.
+//! A minimal database operator that moves the primary away from a cordoned node.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::{ClusterEvent, ROLE_LABEL, SWITCHOVER_ANNOTATION, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
-/// How often it looks where nothing is to be moved.
+/// The reconcile interval.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(2);
 
 fn role(pod: &Value) -> &str {
@@ -28,8 +28,8 @@ fn is_cordoned(store: &Store, pod: &Value) -> bool {
     node.is_some_and(|node| node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true))
 }
 
-/// A look at a StatefulSet: without a primary the first Ready pod becomes it; one on a cordoned node is moved to a Ready
-/// pod on another node, once the set's time since it was seen there has passed.
+/// Reconciles a StatefulSet. If there is no primary, promotes the first Ready pod. After the switchover delay, moves a
+/// primary on a cordoned node to a Ready pod on another node.
 pub fn reconcile(store: &Store, key: &ObjectKey) -> Vec<Write> {
     let Some(set) = store.object(key).filter(|set| !object::is_deleting(set)) else { return Vec::new() };
     let mut writes = vec![Write::Later(RECONCILE_INTERVAL, ClusterEvent::Operator(key.clone()))];
@@ -48,7 +48,7 @@ pub fn reconcile(store: &Store, key: &ObjectKey) -> Vec<Write> {
     if !is_cordoned(store, primary) {
         return writes;
     }
-    // It takes its time: the mark of the pod that shall be the primary says since when.
+    // An annotation on the primary counts the reconciles until the switchover delay has passed.
     let wait = object::annotation(set, SWITCHOVER_ANNOTATION).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
     let required = wait / RECONCILE_INTERVAL.as_secs().max(1);
     let elapsed =
@@ -66,5 +66,5 @@ pub fn reconcile(store: &Store, key: &ObjectKey) -> Vec<Write> {
     writes
 }
 
-/// Annotation of a primary on a cordoned node: the looks that saw it there.
+/// Annotation of a primary: the number of reconciles that found it on a cordoned node.
 const CORDONED_RECONCILES: &str = "sim.maint.dev/looks-on-a-cordoned-node";

@@ -1,4 +1,4 @@
-//! Pods: a trivial scheduler, start and end, and the pods that reboot their node.
+//! A minimal scheduler, pod startup and termination, and the action pods that reboot their node.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ fn selects(pod: &Value, node: &Value) -> bool {
     wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
 }
 
-/// Required anti-affinity by host name: no pod of its namespace that a term selects is on the node.
+/// Checks required anti-affinity by hostname: no pod in the same namespace that matches a term is on the node.
 fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
     let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
     let terms = terms.and_then(Value::as_array).into_iter().flatten();
@@ -37,8 +37,8 @@ fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -
     })
 }
 
-/// Binds every pod that waits for a node: to the one with the fewest pods of the same owner, then the fewest pods,
-/// then by name.
+/// Binds every pending pod. Prefers the node with the fewest pods of the same owner, then the fewest pods, then the
+/// first by name.
 pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
     let owner = |pod: &Value| {
         let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
@@ -94,7 +94,7 @@ fn same_pod<'a>(store: &'a Store, key: &ObjectKey, uid: &str) -> Option<&'a Valu
     store.object(key).map(AsRef::as_ref).filter(|pod| object::uid(pod) == uid)
 }
 
-/// A pod becomes Ready, if its node is up, once its volume is attached there.
+/// Makes a pod Ready if its node is up and its volume is attached there.
 pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
@@ -134,14 +134,14 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     writes
 }
 
-/// An address that is the pod's own as far as its uid is.
+/// A pod IP derived from the UID.
 fn address(uid: &str) -> String {
     let hash = crate::random::fnv1a(crate::random::FNV_OFFSET, uid.as_bytes());
     format!("10.42.{}.{}", (hash >> 8) & 0xFF, hash & 0xFF)
 }
 
-/// A terminating pod ends, if its node is up; a finalizer keeps the object. The kubelet of a node that is down
-/// does this after its return.
+/// Terminates a deleted pod if its node is up; a finalizer keeps the object. On a node that is down, this happens after
+/// it returns.
 pub fn stop(state: &State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
     match same_pod(store, key, uid) {
         Some(pod)
@@ -155,7 +155,7 @@ pub fn stop(state: &State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Wri
     }
 }
 
-/// The finalizers of a terminating pod go; with them the pod, where its containers have ended.
+/// Removes the finalizers of a terminating pod, and the pod itself if its containers have stopped.
 pub fn remove_finalizers(store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid).filter(|pod| object::has_finalizers(pod)) else { return Vec::new() };
     let mut new = pod.clone();
@@ -166,7 +166,8 @@ pub fn remove_finalizers(store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write
     writes
 }
 
-/// An action pod compares the boot ID and reboots its node; with another boot ID it has acted already.
+/// Runs an action pod, which reboots its node if the boot ID matches. A different boot ID means that the reboot already
+/// happened.
 pub fn run_action(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
@@ -186,7 +187,7 @@ pub fn run_action(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) 
     writes
 }
 
-/// The boot ID that an action pod expects: its environment, or an annotation of the same name in lower case.
+/// The boot ID that an action pod expects, from its environment or the `maint.dev/expected-boot-id` annotation.
 fn expected_boot_id(pod: &Value) -> Option<&str> {
     let containers = pod.at("/spec/containers").and_then(Value::as_array);
     let in_environment = containers

@@ -1,49 +1,50 @@
-//! The pace of the world, and its variants.
+//! Timings and behavior options of the fake cluster.
 
 use std::time::Duration;
 
-/// How long things take.
+/// Timings and behavior options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// Renewal of node leases (kubelet: 10 s).
     pub lease_period: Duration,
     /// Heartbeat of node conditions (kubelet: 5 min).
     pub status_period: Duration,
-    /// Round of the node lifecycle controller (5 s).
+    /// Interval of the node lifecycle controller (5 s).
     pub monitor_period: Duration,
-    /// Silence after which a node is Unknown (`node-monitor-grace-period`; 40 s, 50 s since 1.32).
+    /// Time without a heartbeat before a node is Unknown (`node-monitor-grace-period`; 40 s, 50 s since 1.32).
     pub node_grace: Duration,
-    /// From a cordon to its taint, from a pod to its node, from a lost pod to its successor.
+    /// Controller latency: from a cordon to its taint, from pod creation to binding, and from a lost pod to its
+    /// replacement.
     pub reaction: Duration,
-    /// From Ready to the end of the unreachable taint (measured: 0 to 2 s).
+    /// From Ready to the removal of the unreachable taint (measured: 0 to 2 s).
     pub untaint_lag: Duration,
     /// Lag of the disruption controller.
     pub budget_lag: Duration,
     /// Lag of the EndpointSlice controller.
     pub slice_lag: Duration,
-    /// From binding to Ready, unless the pod says otherwise.
+    /// From binding to Ready, unless a pod annotation overrides it.
     pub start: Duration,
-    /// From deletion to the end, unless the pod says otherwise.
+    /// From deletion to termination, unless a pod annotation overrides it.
     pub stop: Duration,
     /// From an action pod's start to its reboot.
     pub action: Duration,
     /// How long a reboot takes.
     pub reboot: Duration,
-    /// From an orderly shutdown to the end of the API server's entry in `default/kubernetes` (measured: 0.14 s).
+    /// From a clean shutdown to the API server's removal from `default/kubernetes` (measured: 0.14 s).
     pub server_leave: Duration,
     /// The same after a crash (measured: 14.5 s).
     pub server_crash: Duration,
-    /// From the node's return to its API server's.
+    /// From node boot until its API server is up.
     pub server_lag: Duration,
     /// Heartbeat of EtcdIsVoter (k3s: at most every 5 min, on a 15 s tick).
     pub etcd_period: Duration,
     /// How long pods stay on an unreachable node (`default-unreachable-toleration-seconds`, 300).
     pub toleration: Duration,
-    /// Between two looks of Longhorn, and of CloudNativePG.
+    /// The reconcile interval of Longhorn and CloudNativePG.
     pub operator_period: Duration,
-    /// Each start of a k3s server sets CoreDNS to one replica, as a manifest does that names the number.
+    /// Each start of a k3s server scales CoreDNS to one replica, as a manifest with an explicit replica count does.
     pub resets_coredns: bool,
-    /// The command of an action pod ends well, and nothing reboots.
+    /// The action pod's command succeeds, but the node does not reboot.
     pub reboot_does_nothing: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Rows of the world: a drain, short and long reboots, an action pod that acts once.
+//! Tests of the fake cluster: drains, short and long reboots, and action pods.
 
 use super::*;
 use crate::clock::Clock;
@@ -21,7 +21,7 @@ impl Harness {
         Self { cluster, world: Arc::new(Mutex::new(world)) }
     }
 
-    /// Lets the world live for some seconds.
+    /// Runs the world for `seconds`.
     async fn run_for(&self, seconds: u64) {
         let end = crate::clock::sleep(Duration::from_secs(seconds));
         tokio::select! {
@@ -153,7 +153,7 @@ async fn a_crashed_server_stays_listed_for_a_while() {
     }
 }
 
-/// Every object of the world is one that maint can read.
+/// maint can decode every object that the fake cluster writes.
 #[tokio::test(start_paused = true)]
 async fn maint_reads_what_the_world_writes() {
     use maint_core::facts::{self, Fields, Source, longhorn};
@@ -265,7 +265,7 @@ async fn same_seed_gives_the_same_trace() {
                 let body = json!({"metadata": {"annotations": {"round": index.to_string()}}}).to_string();
                 let request = http::Request::patch(uri).header("Content-Type", "application/merge-patch+json");
                 let request = request.body(body.into_bytes()).expect("a request");
-                client.request::<Value>(request).await.expect("an answer");
+                client.request::<Value>(request).await.expect("a response");
                 crate::clock::sleep(Duration::from_secs(7)).await;
             }
         };

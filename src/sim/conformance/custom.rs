@@ -1,4 +1,4 @@
-//! Custom resources with a status subresource: what maint's own records live by.
+//! Conformance cases for custom resources with a status subresource, such as Maintenance.
 
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ behaviours!(
 
 const ALL: &str = "/apis/conformance.maint.dev/v1/widgets";
 
-/// Sees that the definition is there and served, then creates this behaviour's widget.
+/// Ensures that the CRD exists and is served, then creates this case's widget.
 async fn create_widget(probe: &Probe) -> Result<(String, super::Reply), Failure> {
     let definition = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {"name": "widgets.conformance.maint.dev"},
@@ -31,13 +31,13 @@ async fn create_widget(probe: &Probe) -> Result<(String, super::Reply), Failure>
             "versions": [{"name": "v1", "served": true, "storage": true, "subresources": {"status": {}},
                 "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}});
     let created = probe.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition).await?;
-    equal("definition is there", &matches!(created.code, 201 | 409), &true)?;
-    // Just after its creation: 404 as text, then 429 while the storage starts (measured), then 200.
+    equal("the CRD exists", &matches!(created.code, 201 | 409), &true)?;
+    // A new CRD returns a plain-text 404, then 429 while its storage initializes, then 200.
     probe.wait_for(ALL, "/kind", &json!("WidgetList")).await?;
     let one = format!("{ALL}/{}", probe.name);
-    // Widgets have no namespace of their own: an earlier run may have left one.
+    // Widgets are cluster-scoped, so an earlier run may have left one behind.
     let left = probe.delete(&one, &json!({})).await?;
-    equal("nothing is left", &matches!(left.code, 200 | 404), &true)?;
+    equal("no leftover widget", &matches!(left.code, 200 | 404), &true)?;
     let body = json!({"apiVersion": "conformance.maint.dev/v1", "kind": "Widget", "metadata": {"name": probe.name},
         "spec": {"size": 1}, "status": {"phase": "Given"}});
     let widget = probe.post(ALL, &body).await?.code(201)?;

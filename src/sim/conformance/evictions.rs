@@ -1,4 +1,4 @@
-//! `pods/eviction` and disruption budgets.
+//! Conformance checks for `pods/eviction` and PodDisruptionBudgets.
 
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ behaviours!(
     ]
 );
 
-/// The behaviours that need a namespace of their own.
+/// The checks that need their own namespace.
 pub(super) const IN_NAMESPACES: &[super::Behaviour] = &[super::Behaviour {
     name: "evict_in_a_namespace_that_ends_is_403_with_a_cause",
     needs: Needs::Namespaces,
@@ -58,8 +58,7 @@ fn budgets(probe: &Probe) -> String {
     probe.path("policy/v1", "poddisruptionbudgets")
 }
 
-/// A budget over this behaviour's pods with the status that the disruption controller arrives at; where it runs it
-/// writes the same.
+/// Creates a budget for this check's pods, with the status that the disruption controller would compute.
 async fn create_budget(probe: &Probe, name: &str, healthy: i64, allowed: i64) -> Result<(), Failure> {
     let body = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": name},
         "spec": {"minAvailable": 1, "selector": {"matchLabels": {"behaviour": probe.name}}}});
@@ -196,8 +195,8 @@ async fn evict_honours_its_grace_period(probe: &Probe) -> Result<(), Failure> {
     clean_up(probe, &[&probe.name], &[]).await
 }
 
-/// A budget as [`budget`], with a specification and a status of its own. The disruption controller, where it runs, may
-/// write another status: what is asked then comes right after the write.
+/// Creates a budget with the given spec and status. A running disruption controller may overwrite the status, so send
+/// the request under test immediately afterwards.
 async fn create_budget_with(probe: &Probe, spec: &Value, status: &Value) -> Result<(), Failure> {
     let mut spec = spec.clone();
     if let Some(map) = spec.as_object_mut() {
@@ -211,7 +210,7 @@ async fn create_budget_with(probe: &Probe, spec: &Value, status: &Value) -> Resu
     Ok(())
 }
 
-/// A running pod that is not Ready.
+/// Creates a running pod that is not Ready.
 async fn create_unready_pod(probe: &Probe, name: &str) -> Result<(), Failure> {
     create_pod(probe, name).await?;
     let patch = json!({"status": {"phase": "Running"}});
@@ -265,7 +264,7 @@ async fn evict_with_another_uid_spends_the_budget_all_the_same(probe: &Probe) ->
     let path = format!("{}/{}", budgets(probe), probe.name);
     let found = probe.wait_for(&path, "/status/disruptionsAllowed", &json!(0)).await?;
     equal("named", &found.at(&format!("/status/disruptedPods/{}", probe.name)).is_string(), &true)?;
-    // The name stays there for two minutes, and nobody else may go meanwhile.
+    // The pod stays in `disruptedPods` for two minutes and blocks other evictions during that time.
     let reply = evict(probe, &other, json!({})).await?.status(429, "TooManyRequests")?;
     reply.field("/details/causes/0/reason", json!("DisruptionBudget"))?;
     clean_up(probe, &[&probe.name, &other], &[&probe.name]).await
@@ -327,8 +326,8 @@ async fn evict_of_an_unready_pod_with_another_uid_is_429(probe: &Probe) -> Resul
     clean_up(probe, &[&probe.name], &[&probe.name]).await
 }
 
-/// A running pod that belongs to what cannot be scaled. The controller of budgets cannot judge one that covers it: it writes
-/// what failed, and not which generation it saw. So such a budget stays as it is, whether the controller runs or not.
+/// Creates a running pod whose owner cannot be scaled. For a budget that covers it, the disruption controller records a
+/// failure but no observed generation. The budget therefore stays unchanged whether or not the controller runs.
 async fn create_unscalable_pod(probe: &Probe) -> Result<(), Failure> {
     create_running_pod(probe).await?;
     let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": probe.name}});
@@ -365,7 +364,7 @@ fn retry_after(reply: &super::Reply) -> Option<String> {
     reply.headers.get("retry-after").and_then(|value| value.to_str().ok()).map(str::to_owned)
 }
 
-/// The words "failed sync" are in the cause from 1.35 on.
+/// The cause contains "failed sync" only in Kubernetes 1.35 and later.
 async fn evict_under_a_budget_that_failed_to_sync_is_429(probe: &Probe) -> Result<(), Failure> {
     create_unscalable_pod(probe).await?;
     let why = "pods does not implement the scale subresource";
@@ -376,7 +375,7 @@ async fn evict_under_a_budget_that_failed_to_sync_is_429(probe: &Probe) -> Resul
     let reply = evict(probe, &probe.name, json!({})).await?.status(429, "TooManyRequests")?;
     let cause = reply.str("/details/causes/0/message");
     equal("reason", &reply.at("/details/causes/0/reason"), &json!("DisruptionBudget"))?;
-    equal("names it", &cause.starts_with(&format!("The disruption budget {} ", probe.name)), &true)?;
+    equal("cause names the budget", &cause.starts_with(&format!("The disruption budget {} ", probe.name)), &true)?;
     equal("Retry-After", &retry_after(&reply), &None)?;
     clean_up(probe, &[&probe.name], &[&probe.name]).await?;
     probe.delete(&format!("{}/{}", config_maps(probe), probe.name), &json!({})).await?.code(200)?;
@@ -406,7 +405,7 @@ async fn evict_under_two_budgets_in_dry_run_is_500_too(probe: &Probe) -> Result<
     clean_up(probe, &[&probe.name], &[&probe.name, &second]).await
 }
 
-/// `{}` selects every pod of the namespace, null none. The one of all pods is there for a moment only.
+/// `{}` selects every pod in the namespace, and null selects none. The budget for all pods exists only briefly.
 async fn evict_under_a_budget_of_all_and_one_of_none_asks_one(probe: &Probe) -> Result<(), Failure> {
     let none = format!("{}-2", probe.name);
     create_running_pod(probe).await?;
@@ -418,7 +417,11 @@ async fn evict_under_a_budget_of_all_and_one_of_none_asks_one(probe: &Probe) -> 
     create_budget_with(probe, &json!({"minAvailable": 1000, "selector": {}}), &status).await?;
     let reply = evict(probe, &probe.name, json!({"dryRun": ["All"]})).await?.status(429, "TooManyRequests")?;
     let cause = reply.str("/details/causes/0/message");
-    equal("names the one of all", &cause.starts_with(&format!("The disruption budget {} ", probe.name)), &true)?;
+    equal(
+        "cause names the budget that selects all pods",
+        &cause.starts_with(&format!("The disruption budget {} ", probe.name)),
+        &true,
+    )?;
     clean_up(probe, &[&probe.name], &[&probe.name, &none]).await
 }
 
@@ -435,8 +438,8 @@ async fn evict_with_an_unknown_field_is_400_where_that_is_strict(probe: &Probe) 
         "delete_options": {"preconditions": {"uid": "6f8b7a1c-0000-4000-8000-000000000000"}}});
     let path = format!("{}/{}/eviction", pods_path(probe), probe.name);
     let reply = probe.post(&format!("{path}?fieldValidation=Strict"), &body).await?.status(400, "BadRequest")?;
-    equal("names it", &reply.str("/message").contains("unknown field \"delete_options\""), &true)?;
-    // Without that it is dropped, and with it what it was to guard.
+    equal("message names the field", &reply.str("/message").contains("unknown field \"delete_options\""), &true)?;
+    // Without strict validation, the unknown field is dropped together with its precondition.
     probe.post(&path, &body).await?.code(201)?;
     clean_up(probe, &[&probe.name], &[]).await
 }
@@ -451,7 +454,7 @@ async fn evict_with_a_grace_in_its_metadata_keeps_the_pods_own(probe: &Probe) ->
     clean_up(probe, &[&probe.name], &[]).await
 }
 
-/// Also for a pod that is gone: what ends it is on its way.
+/// The response is 403 even if the pod does not exist, because the namespace is terminating.
 async fn evict_in_a_namespace_that_ends_is_403_with_a_cause(probe: &Probe) -> Result<(), Failure> {
     let name = format!("{}-ends", probe.capabilities.namespace);
     let body = json!({"apiVersion": "v1", "kind": "Namespace",

@@ -1,4 +1,4 @@
-//! Lists: selectors and pages.
+//! Conformance checks for lists: selectors and pagination.
 
 use serde_json::{Value, json};
 
@@ -67,7 +67,7 @@ async fn list_in_pages_shows_each_once_at_one_revision(probe: &Probe) -> Result<
         let next = if token.is_empty() { String::new() } else { format!("&continue={token}") };
         let reply = probe.get(&format!("{path}&limit=2{next}")).await?.code(200)?;
         if page == 0 {
-            // What comes after the first page must not show up in the later ones.
+            // An object created after the first page must not appear in later pages.
             let mut late = probe.body();
             late["metadata"]["name"] = json!(format!("{}-9", probe.name));
             probe.post(&probe.config_maps(), &late).await?.code(201)?;

@@ -1,4 +1,4 @@
-//! Nodes: the cordon, who owns it, and conditions.
+//! Conformance checks for Nodes: cordons, their field managers, and conditions.
 
 use serde_json::{Value, json};
 

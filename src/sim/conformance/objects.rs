@@ -1,4 +1,4 @@
-//! Create, get, update, delete of plain objects and of Leases.
+//! Conformance checks for creating, reading, updating and deleting ConfigMaps and Leases.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Patches of plain objects: what is a lost race, what is a mistake, what is nothing.
+//! Conformance checks for patches: conflicts, invalid patches and no-ops.
 
 use serde_json::{Value, json};
 

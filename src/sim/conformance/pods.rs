@@ -1,4 +1,4 @@
-//! Pods: their grace, and the status that a kubelet would write.
+//! Conformance checks for pods: grace periods and the status that a kubelet writes.
 
 use serde_json::{Value, json};
 
@@ -18,14 +18,14 @@ behaviours!(
     ]
 );
 
-/// A node that does not exist: no kubelet minds its pods.
+/// A node that does not exist, so no kubelet manages its pods.
 pub(super) const MISSING_NODE: &str = "maint-conformance-nowhere";
 
 pub(super) fn pods_path(probe: &Probe) -> String {
     probe.path("v1", "pods")
 }
 
-/// Creates a pod bound to nowhere; `label` ties it to the behaviour's budgets.
+/// Creates a pod on the missing node, with the label that this check's budgets select.
 pub(super) async fn create_pod(probe: &Probe, name: &str) -> Result<super::Reply, Failure> {
     let body = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"behaviour": probe.name}},
         "spec": {"nodeName": MISSING_NODE, "terminationGracePeriodSeconds": 30, "automountServiceAccountToken": false,
@@ -34,7 +34,7 @@ pub(super) async fn create_pod(probe: &Probe, name: &str) -> Result<super::Reply
     probe.post(&pods_path(probe), &body).await?.code(201)
 }
 
-/// Makes a pod Running and Ready as a kubelet would.
+/// Sets a pod's phase and readiness as a kubelet would. Only a Running pod is Ready.
 pub(super) async fn set_phase(probe: &Probe, name: &str, phase: &str) -> Result<super::Reply, Failure> {
     let value = if phase == "Running" { "True" } else { "False" };
     let since = "2026-11-30T02:00:00Z";
@@ -63,7 +63,7 @@ async fn pod_delete_waits_for_its_grace(probe: &Probe) -> Result<(), Failure> {
     reply.field("/metadata/deletionGracePeriodSeconds", json!(30))?;
     let pod = probe.get(&path).await?.code(200)?;
     equal("deletionTimestamp", &pod.at("/metadata/deletionTimestamp").is_string(), &true)?;
-    // A second deletion shortens the grace, never lengthens it.
+    // A second deletion can shorten the grace period but cannot extend it.
     probe.delete(&path, &json!({"gracePeriodSeconds": 60})).await?.code(200)?;
     probe.get(&path).await?.code(200)?.field("/metadata/deletionGracePeriodSeconds", json!(30))?;
     probe.delete(&path, &json!({"gracePeriodSeconds": 5})).await?.code(200)?;

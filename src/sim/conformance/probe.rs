@@ -1,4 +1,4 @@
-//! One raw request after the other, and what must be true of the answers.
+//! A client for raw API requests, with assertions on the responses.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -10,47 +10,47 @@ use serde_json::{Value, json};
 
 use super::Capabilities;
 
-/// Why a behaviour is not there.
+/// Why a conformance check failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
-    /// No answer.
-    #[error("{0}: no answer: {1}")]
+    /// No response was received.
+    #[error("{0}: no response: {1}")]
     NoResponse(String, String),
-    /// Another answer.
-    #[error("{what}: wanted {expected}, found {found}")]
+    /// The response differs from the expected one.
+    #[error("{what}: expected {expected}, found {found}")]
     Mismatch {
-        /// What was looked at.
+        /// What was checked.
         what: String,
-        /// What it should be.
+        /// The expected value.
         expected: String,
-        /// What it is.
+        /// The actual value.
         found: String,
     },
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug, Clone)]
 pub struct Reply {
-    /// What was asked.
+    /// The method and path of the request.
     pub request: String,
-    /// HTTP code.
+    /// The HTTP status code.
     pub code: u16,
     /// Headers.
     pub headers: HeaderMap,
     /// The body as text.
     pub text: String,
-    /// The body as JSON; null if it is none.
+    /// The body as JSON, or null if it is not JSON.
     pub json: Value,
 }
 
 impl Reply {
-    /// A field; null if it is not there.
+    /// The value of a field, or null if it is absent.
     #[must_use]
     pub fn at(&self, pointer: &str) -> Value {
         self.json.pointer(pointer).cloned().unwrap_or(Value::Null)
     }
 
-    /// The field's text; "" if it has none.
+    /// The value of a string field, or "" if it is absent or not a string.
     #[must_use]
     pub fn str(&self, pointer: &str) -> String {
         self.json.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -62,10 +62,10 @@ impl Reply {
         self.str("/metadata/resourceVersion")
     }
 
-    /// Demands a code.
+    /// Asserts the status code.
     ///
     /// # Errors
-    /// If it is another.
+    /// If the code differs.
     pub fn code(self, expected: u16) -> Result<Self, Failure> {
         if self.code == expected {
             return Ok(self);
@@ -74,29 +74,29 @@ impl Reply {
         Err(Failure::Mismatch { what: self.request, expected: expected.to_string(), found })
     }
 
-    /// Demands a field's value; null for absent.
+    /// Asserts the value of a field. Null means absent.
     ///
     /// # Errors
-    /// If it is another.
-    #[expect(clippy::needless_pass_by_value, reason = "every caller makes it in place")]
+    /// If the value differs.
+    #[expect(clippy::needless_pass_by_value, reason = "every caller builds the value inline")]
     pub fn field(self, pointer: &str, expected: Value) -> Result<Self, Failure> {
         equal(&format!("{} {pointer}", self.request), &self.at(pointer), &expected)?;
         Ok(self)
     }
 
-    /// Demands code and reason of a `Status`.
+    /// Asserts the code and reason of a `Status`.
     ///
     /// # Errors
-    /// If one of them is another.
+    /// If either differs.
     pub fn status(self, code: u16, reason: &str) -> Result<Self, Failure> {
         self.code(code)?.field("/kind", json!("Status"))?.field("/reason", json!(reason))
     }
 }
 
-/// Demands that two things are equal.
+/// Asserts that two values are equal.
 ///
 /// # Errors
-/// If they are not.
+/// If they differ.
 pub fn equal<T: PartialEq + Debug>(what: &str, found: &T, expected: &T) -> Result<(), Failure> {
     if found == expected {
         return Ok(());
@@ -104,18 +104,18 @@ pub fn equal<T: PartialEq + Debug>(what: &str, found: &T, expected: &T) -> Resul
     Err(Failure::Mismatch { what: what.to_owned(), expected: format!("{expected:?}"), found: format!("{found:?}") })
 }
 
-/// The client of one behaviour.
+/// The client for one conformance check.
 #[derive(Clone)]
 pub struct Probe {
     client: kube::Client,
-    /// What may be used.
+    /// What the check may use in the cluster.
     pub capabilities: Capabilities,
-    /// A name that no other behaviour uses.
+    /// An object name that is unique to this check.
     pub name: String,
 }
 
 impl Probe {
-    /// For a behaviour.
+    /// Creates the client for the named check.
     #[must_use]
     pub fn new(client: kube::Client, capabilities: &Capabilities, behaviour: &str) -> Self {
         Self { client, capabilities: capabilities.clone(), name: behaviour.replace('_', "-") }
@@ -127,7 +127,7 @@ impl Probe {
         format!("/api/v1/namespaces/{}/configmaps", self.capabilities.namespace)
     }
 
-    /// The path of this behaviour's own ConfigMap.
+    /// The path of this check's ConfigMap.
     #[must_use]
     pub fn config_map(&self) -> String {
         format!("{}/{}", self.config_maps(), self.name)
@@ -172,7 +172,7 @@ impl Probe {
     /// GET.
     ///
     /// # Errors
-    /// If there is no answer; the same holds for all below.
+    /// If no response is received. The same applies to all request methods below.
     pub async fn get(&self, path: &str) -> Result<Reply, Failure> {
         self.request("GET", path, "", None).await
     }
@@ -197,7 +197,7 @@ impl Probe {
         self.request("DELETE", path, "application/json", Some(options)).await
     }
 
-    /// The events of a watch until the server ends it; give it a short `timeoutSeconds`.
+    /// Collects the events of a watch until the server ends it. Use a short `timeoutSeconds`.
     pub async fn watch(&self, path: &str) -> Result<Vec<Value>, Failure> {
         let reply = self.get(path).await?.code(200)?;
         let lines = reply.text.lines().filter(|line| !line.is_empty());
@@ -209,7 +209,7 @@ impl Probe {
             .collect()
     }
 
-    /// Watches until `wanted` events came, without waiting for the server's end.
+    /// Collects the events of a watch until the expected number has arrived.
     pub async fn watch_until(&self, path: &str, expected: usize) -> Result<Vec<Value>, Failure> {
         let mut body = self.send("GET", path, "", None).await?.into_body();
         let (mut text, mut events) = (String::new(), Vec::new());
@@ -225,19 +225,19 @@ impl Probe {
         Ok(events)
     }
 
-    /// Creates this behaviour's ConfigMap with `data.key` = `value`.
+    /// Creates this check's ConfigMap with `data.key` set to `value`.
     pub async fn create_config_map(&self) -> Result<Reply, Failure> {
         self.post(&self.config_maps(), &self.body()).await?.code(201)
     }
 
-    /// The body of this behaviour's ConfigMap.
+    /// The body of this check's ConfigMap.
     #[must_use]
     pub fn body(&self) -> Value {
         json!({"apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": self.name, "labels": {"behaviour": self.name}}, "data": {"key": "value"}})
     }
 
-    /// Waits until a field has a value, up to 20 seconds: a controller may have to follow.
+    /// Waits up to 20 seconds for a field to have a value, because a controller may have to set it.
     pub async fn wait_for(&self, path: &str, pointer: &str, expected: &Value) -> Result<Reply, Failure> {
         for _ in 0..200 {
             let reply = self.get(path).await?;

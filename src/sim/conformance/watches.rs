@@ -1,4 +1,4 @@
-//! Watches: from a revision, with selectors, and their end.
+//! Conformance checks for watches: start revisions, selectors and timeouts.
 
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ behaviours!(
     ]
 );
 
-/// What needs a forgotten revision.
+/// The checks that need a compacted revision.
 pub(super) const WITH_COMPACTED_REVISION: &[super::Behaviour] = &[super::Behaviour {
     name: "watch_from_a_forgotten_revision_is_410",
     needs: Needs::Forgotten,

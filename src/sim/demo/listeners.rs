@@ -1,7 +1,8 @@
-//! A way into the night for people: each API server at an address of its own, with a certificate that names it.
+//! TLS listeners that let users connect to the demo cluster. Each API server has its own address, which the certificate
+//! names.
 //!
-//! The addresses are loopback ones of this machine (127.0.0.0/8 is all loopback on Linux). The nodes of the cluster have
-//! them as their InternalIP, so that `maint matrix` finds each API server where it says it is, and verifies it.
+//! The addresses are in 127.0.0.0/8, all of which is loopback on Linux. The nodes use them as their InternalIP, so
+//! `maint matrix` can reach and verify each API server.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -15,31 +16,31 @@ use tokio_rustls::TlsAcceptor;
 use crate::apiserver::http::Cluster;
 use crate::apiserver::serve;
 
-/// Where API servers listen, as maint expects it without a configuration.
+/// The API server port that maint uses by default.
 const PORT: u16 = 6443;
-/// The second byte of the addresses that are tried.
+/// The candidates for the second octet of the addresses.
 const NETS: std::ops::RangeInclusive<u8> = 77..=86;
-/// API servers.
+/// The number of API servers.
 const SERVERS: u8 = 3;
 
-/// The door could not be opened.
+/// Why the listeners could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum ListenerError {
-    /// No address.
+    /// The addresses could not be bound.
     #[error(
-        "no three loopback addresses from 127.77.0.1 to 127.86.0.3 are free: {0}\n  what helps: without --serve the demo \
-         needs none; Linux has them, other systems may not"
+        "cannot bind three loopback addresses between 127.77.0.1 and 127.86.0.3: {0}\n  hint: run the demo \
+         without --serve; systems other than Linux may not have these addresses"
     )]
     Listen(io::Error),
-    /// No certificate.
-    #[error("no certificate for the API servers can be made: {0}")]
+    /// The certificate could not be generated.
+    #[error("cannot generate a certificate for the API servers: {0}")]
     Certificate(#[from] rcgen::Error),
-    /// The certificate cannot be served.
-    #[error("the certificate of the API servers cannot be served: {0}")]
+    /// TLS could not be configured.
+    #[error("cannot configure TLS for the API servers: {0}")]
     Tls(#[from] rustls::Error),
 }
 
-/// Listeners, and who is behind them.
+/// The sockets and TLS configuration of the demo's API servers.
 pub struct Listeners {
     sockets: Vec<std::net::TcpListener>,
     addresses: Vec<SocketAddr>,
@@ -48,10 +49,10 @@ pub struct Listeners {
 }
 
 impl Listeners {
-    /// Takes the addresses and makes the certificates; nobody is answered yet.
+    /// Binds the addresses and generates the certificates. Does not accept connections yet.
     ///
     /// # Errors
-    /// If there are no addresses to be had, or no certificates.
+    /// If binding or certificate generation fails.
     pub fn new() -> Result<Self, ListenerError> {
         let listeners = listen().map_err(ListenerError::Listen)?;
         let addresses: Vec<SocketAddr> = listeners
@@ -64,28 +65,28 @@ impl Listeners {
         Ok(Self { sockets: listeners, addresses, acceptor, authority })
     }
 
-    /// The addresses of the API servers, in their order.
+    /// The addresses of the API servers, in order.
     #[must_use]
     pub fn addresses(&self) -> Vec<IpAddr> {
         self.addresses.iter().map(SocketAddr::ip).collect()
     }
 
-    /// Their port.
+    /// The port of the API servers.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.addresses.first().map_or(PORT, SocketAddr::port)
     }
 
-    /// The certificate of the authority that all their certificates are from, PEM.
+    /// The CA certificate in PEM format.
     #[must_use]
     pub fn authority(&self) -> &str {
         &self.authority
     }
 
-    /// A kubeconfig that leads to the first of them; the authority's certificate is in a file beside it.
+    /// A kubeconfig for the first API server that reads the CA certificate from `authority_file`.
     #[must_use]
     pub fn kubeconfig(&self, authority_file: &str) -> String {
-        // Nobody looks at the token; without one kubectl asks for a name and a password.
+        // The token is not checked. Without one, kubectl prompts for a username and password.
         let server = self.addresses.first().map(ToString::to_string).unwrap_or_default();
         format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: maint-demo\nclusters:\n- name: maint-demo\n  cluster:\n    \
@@ -94,10 +95,10 @@ impl Listeners {
         )
     }
 
-    /// Answers whoever comes, until the future is dropped.
+    /// Serves requests until the future is dropped.
     ///
     /// # Errors
-    /// If a listener cannot accept any more.
+    /// If a listener fails to accept a connection.
     pub(super) async fn serve(&self, cluster: &Arc<Cluster>) -> io::Result<()> {
         let mut servers = Vec::new();
         for (index, listener) in self.sockets.iter().enumerate() {
@@ -110,7 +111,7 @@ impl Listeners {
     }
 }
 
-/// Three neighbouring addresses, with the usual port where that is free.
+/// Binds three consecutive addresses, on the default port if it is free.
 fn listen() -> io::Result<Vec<std::net::TcpListener>> {
     let at = |net: u8, port: u16| -> io::Result<Vec<std::net::TcpListener>> {
         let first = std::net::TcpListener::bind((Ipv4Addr::new(127, net, 0, 1), port))?;
@@ -128,7 +129,7 @@ fn listen() -> io::Result<Vec<std::net::TcpListener>> {
     Err(last)
 }
 
-/// A certificate for these addresses, and its authority's.
+/// Generates a certificate for these addresses. Returns a TLS acceptor and the CA certificate.
 fn tls_acceptor(names: Vec<String>) -> Result<(TlsAcceptor, String), ListenerError> {
     let authority_key = KeyPair::generate()?;
     let mut authority = CertificateParams::new(Vec::<String>::new())?;
@@ -152,7 +153,7 @@ mod tests {
 
     #[test]
     fn each_instance_binds_distinct_addresses() {
-        let (one, two) = (Listeners::new().expect("a door"), Listeners::new().expect("another"));
+        let (one, two) = (Listeners::new().expect("first listeners"), Listeners::new().expect("second listeners"));
         assert_eq!(one.addresses().len(), usize::from(SERVERS));
         assert!(one.addresses().iter().all(|address| address.is_loopback() && !two.addresses().contains(address)));
         let kubeconfig = one.kubeconfig("/tmp/x/ca.crt");

@@ -1,8 +1,7 @@
-//! What is told of a night: read out of its trace and of kured's logs.
+//! Builds the demo's output from the simulation trace and kured's logs.
 //!
-//! What maint says is never made up here. Lines of runs are those that `maint reboot` shows, messages are those that were
-//! sent, kured's are its log. The narrator's own sentences are what happens outside (a script says it in the trace), and
-//! once for each phase why it is there.
+//! Run lines are those of `maint reboot`, notifications are those that maint delivered, and kured's lines come from its
+//! log. The narrator adds only external events, which a script writes to the trace, and one explanation per phase.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,73 +13,75 @@ use serde_json::Value;
 
 use crate::trace::Step;
 
-/// The client that a story's own sentences have in the trace.
+/// The client name of narrator lines in the trace.
 pub const NARRATOR_CLIENT: &str = "story";
 
-/// Who says a line.
+/// The source of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LineSource {
-    /// The narrator: what happens outside, and why.
+    /// The narrator: external events and explanations.
     Narrator,
-    /// A run of maint, as its record says it.
+    /// The status of a Maintenance.
     Maint,
     /// kured's log.
     Kured,
-    /// A message that maint sent.
+    /// A notification that maint delivered.
     Notification,
 }
 
-/// A line of the night.
+/// A line of demo output.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Line {
-    /// When it could be seen.
+    /// When the line became visible.
     pub at: Timestamp,
-    /// Who says it.
+    /// The source of the line.
     pub source: LineSource,
-    /// The node that it is about; for a message how severe it is; else empty.
+    /// The node name, or the severity of a notification. Empty for narrator lines.
     pub label: String,
-    /// What is said; messages may have several lines.
+    /// The text. Notifications can have several lines.
     pub text: String,
 }
 
-/// Why a phase is there, told when a run comes to it first.
+/// The explanation that is printed the first time a run enters each phase.
 const PHASE_EXPLANATIONS: &[(Phase, &str)] = &[
     (
         Phase::Cordoning,
-        "All gates agree for this node. It is cordoned first: kured then finds it unschedulable, and leaves the uncordon \
-         to maint.",
+        "All gates pass for this node. maint cordons it first, so kured finds it unschedulable and leaves the \
+         uncordon to maint.",
     ),
-    (Phase::Draining, "Its pods move to the other nodes, one eviction after the other, as far as their budgets allow."),
+    (Phase::Draining, "maint evicts the pods as their disruption budgets allow, and they move to other nodes."),
     (
         Phase::Acting,
-        "The node is empty. maint waits for kured to ask once more and hear no after the cordon; only then it may hear go.",
+        "The node is drained. maint denies one more query from kured after the cordon, and only then grants the \
+         reboot.",
     ),
     (
         Phase::Returning,
-        "kured took its lock and reboots the node. Nothing can be undone now: from here on maint proves the return, or \
-         holds.",
+        "kured took its lock and is rebooting the node. The run can no longer be rolled back: maint either \
+         verifies the node or holds the run.",
     ),
     (
         Phase::Verifying,
-        "A new boot ID proves the reboot. While the node is still cordoned, every API server must reach every kubelet over \
-         a fresh connection.",
+        "A new boot ID confirms the reboot. Before the node is uncordoned, every API server must reach every \
+         kubelet over a new connection.",
     ),
     (
         Phase::Settling,
-        "Proven, so the cordon is off. The next node starts only when the whole cluster was whole for a while.",
+        "The node is verified and uncordoned. The next node starts only after the cluster has stayed healthy \
+         for a while.",
     ),
     (
         Phase::Held,
-        "maint restarts and repairs nothing. It keeps the node as it is, lets nobody else start, goes on looking, and a \
-         person is told.",
+        "maint does not restart or repair anything. It leaves the node as it is, blocks other runs, keeps \
+         checking, and notifies the operator.",
     ),
     (
         Phase::BackingOut,
-        "Nothing irreversible has happened yet, so everything is put back: no node stays half drained for the morning.",
+        "Nothing irreversible has happened yet, so maint rolls back. The node is not left half drained.",
     ),
 ];
 
-/// Beginnings of lines of kured's log that move nothing.
+/// Prefixes of routine kured log lines, which are not printed.
 const IGNORED_LOG_PREFIXES: &[&str] = &[
     "Kubernetes Reboot Daemon",
     "Node ID",
@@ -92,24 +93,24 @@ const IGNORED_LOG_PREFIXES: &[&str] = &[
     "Waiting for reboot",
 ];
 
-/// Reasons of the window that are told once for all nodes.
+/// Window reasons that are printed once for all nodes.
 const WINDOW_REASONS: &[&str] = &["(OutsideWindow)", "(WindowTooShort)"];
 
 #[derive(Debug)]
 struct Run {
     follow: Follow,
     latest: Maintenance,
-    /// Sentences that were told, without what only differs in seconds.
+    /// The keys of the lines already printed. See `dedup_key`.
     printed: BTreeSet<String>,
 }
 
-/// Remembers what was told.
+/// Produces output lines and tracks which were already printed.
 #[derive(Debug, Default)]
 pub struct Narrator {
     runs: BTreeMap<String, Run>,
     sent: BTreeSet<String>,
     explained: Vec<Phase>,
-    /// Whether it was told that the window is closed.
+    /// Whether the closed window was already reported.
     closed: bool,
     logs: BTreeMap<String, Log>,
 }
@@ -122,7 +123,7 @@ struct Log {
 }
 
 impl Narrator {
-    /// What a step of the trace tells.
+    /// The lines for a trace step.
     pub fn step(&mut self, step: &Step) -> Vec<Line> {
         if step.client == NARRATOR_CLIENT {
             return vec![line(step.at, LineSource::Narrator, "", &step.path)];
@@ -151,7 +152,7 @@ impl Narrator {
         });
         let mut new_lines: Vec<String> =
             run.follow.new_entries(&record, at).into_iter().map(|(_, text)| text).collect();
-        // That the window is not open yet, or not any more, is the same for all of them.
+        // A closed window affects all nodes, so report it only once.
         new_lines.retain(|text| {
             let closed = WINDOW_REASONS.iter().any(|reason| text.contains(reason));
             (!closed || !std::mem::replace(&mut self.closed, true)) && run.printed.insert(dedup_key(text))
@@ -175,14 +176,14 @@ impl Narrator {
         self.notifications(&outbox, at)
     }
 
-    /// Messages that were sent since the last time.
+    /// The notifications delivered since the last call.
     fn notifications(&mut self, outbox: &[OutboxEntry], at: Timestamp) -> Vec<Line> {
         let sent = outbox.iter().filter(|entry| !entry.delivered_to.is_empty());
         let new: Vec<&OutboxEntry> = sent.filter(|entry| self.sent.insert(entry.id.clone())).collect();
         new.into_iter().map(|entry| line(at, LineSource::Notification, &entry.severity, &entry.text)).collect()
     }
 
-    /// What a node's kured logged since the last time.
+    /// The lines that a node's kured logged since the last call.
     pub fn log(&mut self, node: &str, log: &[String], at: Timestamp) -> Vec<Line> {
         let seen = self.logs.entry(node.to_owned()).or_default();
         let new = log.get(seen.read..).unwrap_or_default();
@@ -192,8 +193,8 @@ impl Narrator {
             if IGNORED_LOG_PREFIXES.iter().any(|start| text.starts_with(start)) || seen.last == text {
                 continue;
             }
-            // kured repeats every minute what maint's own lines say when it changes.
-            let waits = text.starts_with("Reboot blocked") && text.contains(" waits: ");
+            // kured repeats the reason every minute, and maint's own lines already report each change.
+            let waits = text.starts_with("Reboot blocked") && text.contains(" waiting: ");
             if !(waits && seen.was_blocked) {
                 lines.push(line(at, LineSource::Kured, node, &text));
             }
@@ -203,7 +204,7 @@ impl Narrator {
         lines
     }
 
-    /// Where every run is now, in the order of the nodes: `n1 Draining, 3 of 5 pods left; n2 Pending`.
+    /// The current phase of each node's run, in node order: `n1 Draining, 3 of 5 pods left; n2 Pending`.
     #[must_use]
     pub fn live(&self) -> String {
         let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
@@ -214,7 +215,7 @@ impl Narrator {
             let left =
                 left.map_or_else(String::new, |drain| format!(", {} of {} pods left", drain.left, drain.planned));
             let shown = format!("{node} {phase}{left}");
-            // The run that is at work is the one that counts, where a node has several.
+            // If a node has several runs, show the active one.
             if !phase.is_terminal() || !nodes.contains_key(node) {
                 nodes.insert(node, shown);
             }
@@ -227,13 +228,14 @@ fn line(at: Timestamp, source: LineSource, label: &str, text: &str) -> Line {
     Line { at, source, label: label.to_owned(), text: text.to_owned() }
 }
 
-/// A sentence without what follows its first bracket; of what a wish waits for the reason stays.
+/// The text before the first parenthesis, so that lines that differ only in details are printed once. Pending lines
+/// keep their reason.
 fn dedup_key(text: &str) -> String {
     let end = if text.starts_with("Pending") { "):" } else { " (" };
     text.split_once(end).map_or(text, |(start, _)| start).to_owned()
 }
 
-/// The text of `time="..." level=info msg="..."` (logrus), without its escapes.
+/// The unescaped message of a logrus line, `time="..." level=info msg="..."`.
 fn message(entry: &str) -> String {
     let text = entry.split_once("msg=").map_or(entry, |(_, text)| text);
     serde_json::from_str(text).unwrap_or_else(|_| text.to_owned())
@@ -286,7 +288,7 @@ mod tests {
         assert_eq!(
             narrate(&mut narrator, "maintenances", run("Held", &["mail"])),
             [(LineSource::Notification, "n1 is held".to_owned())],
-            "only what was sent is told"
+            "only delivered notifications are printed"
         );
         assert!(narrate(&mut narrator, "maintenances", run("Held", &["mail"])).is_empty());
         assert_eq!(narrator.live(), "n1 Held");
@@ -295,15 +297,20 @@ mod tests {
     #[test]
     fn skips_routine_and_repeated_kured_log_lines() {
         let entry = |text: &str| format!("time=\"2026-11-30T02:00:00Z\" level=info msg=\"{text}\"");
-        let waits = "Reboot blocked: 1 active alerts: [maint: n1 waits: window OutsideWindow]";
-        let log: Vec<String> =
-            ["Node ID: n1", waits, waits, "Reboot blocked: 1 active alerts: [maint: n1 waits: x]", "Reboot required"]
-                .map(entry)
-                .into();
+        let waits = "Reboot blocked: 1 active alerts: [maint: n1 is waiting: window OutsideWindow]";
+        let log: Vec<String> = [
+            "Node ID: n1",
+            waits,
+            waits,
+            "Reboot blocked: 1 active alerts: [maint: n1 is waiting: x]",
+            "Reboot required",
+        ]
+        .map(entry)
+        .into();
         let mut narrator = Narrator::default();
         let text: Vec<String> = narrator.log("n1", &log, at()).into_iter().map(|line| line.text).collect();
         assert_eq!(text, [waits, "Reboot required"]);
-        assert!(narrator.log("n1", &log, at()).is_empty(), "told already");
+        assert!(narrator.log("n1", &log, at()).is_empty(), "already printed");
         assert_eq!(message(&entry(r#"a \"quoted\" word"#)), r#"a "quoted" word"#);
     }
 }

@@ -1,7 +1,7 @@
-//! Real time beside virtual time: a night that a person can follow, and that is the same night at every speed.
+//! Limits the speed of virtual time so that a user can follow the demo.
 //!
-//! Virtual time goes from timer to timer, as in every night, but never ahead of what real time allows. So the pace
-//! changes nothing of what happens: only how long somebody waits for it.
+//! Virtual time still jumps from timer to timer, but never beyond what real time allows. The speed does not change the
+//! result.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -11,35 +11,35 @@ use maint_engine::runtime::Clock as RealClock;
 
 use crate::clock::{Clock, sleep, sleep_real_time};
 
-/// How long real time is waited for at a time.
+/// The length of each real-time wait.
 const TICK: Duration = Duration::from_millis(10);
 
-/// How far virtual time goes at a time: then the pace is looked at again, which may be another one.
+/// How far virtual time advances before the speed limit is checked again.
 const STEP: Duration = Duration::from_secs(1);
 
-/// What virtual time keeps to.
+/// The speed limit for virtual time.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Pace {
-    /// Nothing: as fast as the machine can.
+    /// No limit.
     Unlimited,
-    /// So many virtual seconds a real one.
+    /// Virtual seconds per real second.
     Speed(f64),
-    /// The machine's clock: what is behind it is caught up with at once.
+    /// Follow the system clock, catching up immediately when behind.
     SystemClock,
 }
 
-/// Keeps virtual time to its pace.
+/// Enforces the speed limit for virtual time.
 #[derive(Debug)]
 pub struct Pacer {
     clock: Clock,
     real: RealClock,
     pace: Cell<Pace>,
-    /// Virtual and real time when the pace was set.
+    /// The virtual and real time when the limit was set.
     since: Cell<(Timestamp, Timestamp)>,
 }
 
 impl Pacer {
-    /// A pacer of this clock.
+    /// Creates a pacer for this clock.
     #[must_use]
     pub fn new(clock: Clock, pace: Pace) -> Self {
         let real = RealClock::real();
@@ -47,22 +47,22 @@ impl Pacer {
         Self { clock, real, pace: Cell::new(pace), since }
     }
 
-    /// Another pace from now on.
+    /// Changes the speed limit.
     pub fn set(&self, pace: Pace) {
         self.since.set((self.clock.now(), self.real.now()));
         self.pace.set(pace);
     }
 
-    /// Whether virtual time has not got yet to where it may be.
+    /// Whether virtual time lags behind its limit.
     #[must_use]
     pub fn is_behind(&self) -> bool {
-        // A second is what records tell apart.
+        // Stored timestamps have a resolution of one second.
         let second = SignedDuration::from_secs(1);
         allowed(self.pace.get(), self.since.get(), self.real.now())
             .is_some_and(|to| to.duration_since(self.clock.now()) > second)
     }
 
-    /// Keeps to it, for ever.
+    /// Enforces the limit. Never returns.
     pub async fn run(&self) {
         loop {
             let (now, real) = (self.clock.now(), self.real.now());
@@ -76,7 +76,7 @@ impl Pacer {
     }
 }
 
-/// How far virtual time may go when real time is at `real`; none is as far as it likes.
+/// The latest virtual time allowed at real time `real`, or `None` if there is no limit.
 fn allowed(pace: Pace, (since, real_since): (Timestamp, Timestamp), real: Timestamp) -> Option<Timestamp> {
     match pace {
         Pace::Unlimited => None,
@@ -101,12 +101,12 @@ mod tests {
     fn virtual_time_is_limited_by_real_time() {
         let since = (at("2026-11-30T02:00:00Z"), at("2026-12-24T18:00:00Z"));
         let rows = [
-            ("a minute a second", Pace::Speed(60.0), "2026-12-24T18:00:01.5Z", Some("2026-11-30T02:01:30Z")),
-            ("half as fast as life", Pace::Speed(0.5), "2026-12-24T18:00:10Z", Some("2026-11-30T02:00:05Z")),
-            ("not at once", Pace::Speed(60.0), "2026-12-24T18:00:00Z", Some("2026-11-30T02:00:00Z")),
+            ("one minute per second", Pace::Speed(60.0), "2026-12-24T18:00:01.5Z", Some("2026-11-30T02:01:30Z")),
+            ("half speed", Pace::Speed(0.5), "2026-12-24T18:00:10Z", Some("2026-11-30T02:00:05Z")),
+            ("no time elapsed", Pace::Speed(60.0), "2026-12-24T18:00:00Z", Some("2026-11-30T02:00:00Z")),
             ("a clock that was set back", Pace::Speed(1.0), "2026-12-24T17:59:59Z", Some("2026-11-30T01:59:59Z")),
-            ("the machine's clock", Pace::SystemClock, "2026-12-24T18:00:07Z", Some("2026-12-24T18:00:07Z")),
-            ("unbound", Pace::Unlimited, "2026-12-24T18:00:07Z", None),
+            ("system clock", Pace::SystemClock, "2026-12-24T18:00:07Z", Some("2026-12-24T18:00:07Z")),
+            ("unlimited", Pace::Unlimited, "2026-12-24T18:00:07Z", None),
         ];
         for (row, pace, real, expected) in rows {
             assert_eq!(allowed(pace, since, at(real)), expected.map(at), "{row}");
@@ -117,7 +117,7 @@ mod tests {
     fn speed_change_applies_immediately() {
         let ahead = crate::demo::runtime().expect("a runtime").block_on(async {
             let clock = Clock::starting_at(RealClock::real().now() - SignedDuration::from_mins(10));
-            // Ten hours in the first tick: much more than it has time for.
+            // Ten virtual hours per second, which is far more than the script needs.
             let pacer = Pacer::new(clock, Pace::Speed(36_000.0));
             let script = async {
                 sleep_real_time(Duration::from_secs(1)).await;
@@ -135,7 +135,7 @@ mod tests {
             }
             clock.now().duration_since(RealClock::real().now())
         });
-        assert!(ahead < SignedDuration::from_secs(1), "the machine's clock is kept to: {ahead:?}");
+        assert!(ahead < SignedDuration::from_secs(1), "virtual time is ahead of the system clock by {ahead:?}");
     }
 
     #[test]
@@ -154,6 +154,6 @@ mod tests {
             (run.as_secs(), RealClock::real().now().duration_since(real).as_secs_f64())
         });
         assert_eq!(virtual_seconds, 120);
-        assert!(real_seconds > 0.15, "two minutes at 600 a second take 0.2 s, not {real_seconds}");
+        assert!(real_seconds > 0.15, "2m at 600x should take 0.2s, took {real_seconds}s");
     }
 }

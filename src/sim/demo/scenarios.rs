@@ -1,4 +1,4 @@
-//! The stories: what the outside does in a night, and how each must end.
+//! The demo scenarios: their external events and expected results.
 
 use std::time::Duration;
 
@@ -21,55 +21,55 @@ use crate::scenarios::inject::workloads::WorkloadFault;
 use crate::scenarios::kured::KuredSimulation;
 use crate::scenarios::kured::scenario::{ALL_BLOCKED, GHOST, SUCCESS, Scenario, longhorn, rebuilding, seed};
 
-/// A night that can be told.
+/// A scenario of `maint demo`.
 pub struct DemoScenario {
-    /// Its name.
+    /// The scenario name.
     pub name: &'static str,
-    /// What happens, in half a line.
+    /// A one-line summary.
     pub summary: &'static str,
-    /// What somebody who never saw maint should know before it begins.
+    /// The introduction for a user who is new to maint.
     pub introduction: &'static str,
     /// Length of the window, in minutes.
     minutes: i64,
-    /// The night, and how it must end.
+    /// The simulation and its expected result.
     pub(super) simulation: Scenario,
-    /// What must be told, in this order.
+    /// Text that the output must contain, in this order.
     expected_output: &'static [&'static str],
 }
 
 impl DemoScenario {
-    /// The story of a name.
+    /// Finds a scenario by name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         DEMO_SCENARIOS.iter().find(|scenario| scenario.name == name)
     }
 
-    /// Length of its window.
+    /// The duration of the window.
     pub(super) fn window_duration(&self) -> SignedDuration {
         SignedDuration::from_mins(self.minutes)
     }
 
-    /// When it is over at the latest, counted from its beginning, if it goes as it should.
+    /// The longest expected duration of the scenario.
     #[must_use]
     pub fn max_duration(&self) -> SignedDuration {
         WINDOW_DELAY + self.window_duration() + SignedDuration::from_mins(2)
     }
 
-    /// The window of a night that begins then.
+    /// The window for a demo that starts at the given time.
     pub(super) fn windows(&self, begin: Timestamp) -> Vec<Window> {
         windows(begin + WINDOW_DELAY, self.window_duration())
     }
 
-    /// What it should have told and did not.
+    /// Describes each expected text that is missing from the output.
     pub(super) fn missing_output(&self, printed: &[Line]) -> Vec<String> {
         let mut lines = printed.iter();
         let missing = self.expected_output.iter().filter(|part| !lines.any(|line| line.text.contains(**part)));
-        missing.map(|part| format!("the story never told, or not in its place: `{part}`")).collect()
+        missing.map(|part| format!("expected output is missing or out of order: `{part}`")).collect()
     }
 }
 
-const INTRODUCTION: &str = "Three servers of k3s: n1, n2 and n3. Each has a new kernel and wants a reboot. kured would \
-    reboot one after the other, whatever state the cluster is in; here it asks maint first.";
+const INTRODUCTION: &str = "Three k3s servers, n1, n2 and n3, each have a new kernel and need a reboot. On its own, kured would reboot \
+     them one by one, regardless of cluster health. Here it queries maint first.";
 
 const BASE: DemoScenario = DemoScenario {
     name: "",
@@ -80,14 +80,14 @@ const BASE: DemoScenario = DemoScenario {
     expected_output: &[],
 };
 
-/// Nobody starts in these.
+/// The base for scenarios in which no run starts.
 const IDLE: Scenario = Scenario { replica_nodes: Some(["n2", "n3"]), ..ALL_BLOCKED };
 
-/// All stories; the first is told where none is named.
+/// All demo scenarios. The first is the default.
 pub const DEMO_SCENARIOS: &[DemoScenario] = &[
     DemoScenario {
         name: "night",
-        summary: "a volume that rebuilds, a tunnel that stays broken after the reboot, a person, the next node",
+        summary: "a volume rebuilds, a tunnel stays broken after a reboot, and an operator steps in",
         minutes: 18,
         simulation: Scenario {
             prepare: rebuilding,
@@ -101,21 +101,21 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             boots: [1, 0, 1],
             grants: (2, 0),
             verdict: "waiting",
-            report_contains: &["maintained and proven (n1", "1 node waiting (n2)"],
+            report_contains: &["maintained and verified (n1", "1 node waiting (n2)"],
             ..BASE.simulation
         },
         expected_output: &[
-            "waits for longhorn-volumes",
-            "whole again",
-            "Draining: cordoned; pods are evicted",
-            "granted: kured may replace boot",
+            "waiting for longhorn-volumes",
+            "healthy again",
+            "Draining: cordoned; evicting pods",
+            "granted: kured may reboot the node from boot",
             "Draining node n1",
             "Triggering reboot for node n1",
             "does not come up",
             "Held: API server n2 has no session to n1's agent",
             "n1 is HELD (KubeletUnreachable)",
-            "builds its tunnel anew",
-            "Uncordoning: proven: matrix 9/9",
+            "reconnects the tunnel",
+            "Uncordoning: verified: matrix 9/9",
             "Succeeded: boot",
             "maint reboot n3",
             "Draining node n3",
@@ -126,32 +126,32 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
     },
     DemoScenario {
         name: "smooth",
-        summary: "all goes well",
-        expected_output: &["3 nodes maintained and proven"],
+        summary: "all three nodes reboot without problems",
+        expected_output: &["3 nodes maintained and verified"],
         ..BASE
     },
     DemoScenario {
         name: "rebuild-all-night",
-        summary: "a Longhorn volume never gets whole: nobody starts, and the report says why",
+        summary: "a Longhorn volume never finishes rebuilding: no run starts, and the report says why",
         minutes: 10,
         simulation: Scenario {
             prepare: rebuilding,
             report_contains: &["3 nodes waiting", "VolumeRebuilding", "data"],
             ..IDLE
         },
-        expected_output: &["waits for longhorn-volumes", "3 nodes waiting"],
+        expected_output: &["waiting for longhorn-volumes", "3 nodes waiting"],
         ..BASE
     },
     DemoScenario {
         name: "last-copy",
-        summary: "the only copy of a volume is on n2: n1 and n3 are maintained, n2 is left alone",
+        summary: "the only replica of a volume is on n2: n1 and n3 are maintained, n2 is skipped",
         simulation: Scenario {
             prepare: |inner, now| seed(inner, fixture::volume("photos", &["n2"], now), now),
             ends: &[("n1", "Succeeded", "Proven"), ("n2", "Pending", ""), ("n3", "Succeeded", "Proven")],
             boots: [1, 0, 1],
             grants: (2, 0),
             verdict: "waiting",
-            report_contains: &["2 nodes maintained and proven", "1 node waiting (n2)", "photos"],
+            report_contains: &["2 nodes maintained and verified", "1 node waiting (n2)", "photos"],
             ..BASE.simulation
         },
         expected_output: &["LonghornLastReplicaOnTarget", "1 node waiting (n2)"],
@@ -159,7 +159,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
     },
     DemoScenario {
         name: "stuck-pod",
-        summary: "a pod on n1 does not end: the drain is given up, everything is put back, nobody else starts",
+        summary: "a pod on n1 does not terminate: the drain times out, maint rolls back, no other run starts",
         minutes: 14,
         simulation: Scenario {
             prepare: |inner, now| WorkloadFault::Stuck.prepare(inner, now),
@@ -181,7 +181,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
     },
     DemoScenario {
         name: "no-return",
-        summary: "n1 does not come back from its reboot: held, a page, a person at the power switch",
+        summary: "n1 does not return from its reboot: the run is held until an operator power-cycles it",
         minutes: 16,
         simulation: Scenario {
             script: |sim| Box::pin(no_return(sim)),
@@ -189,22 +189,22 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             boots: [1, 0, 0],
             grants: (1, 0),
             verdict: "waiting",
-            report_contains: &["1 node maintained and proven (n1)", "2 nodes waiting"],
+            report_contains: &["1 node maintained and verified (n1)", "2 nodes waiting"],
             ..BASE.simulation
         },
-        expected_output: &["NodeNotBack", "Verifying: the node is back after all", "power switch", "Succeeded: boot"],
+        expected_output: &["NodeNotBack", "Verifying: the node is back", "power-cycled", "Succeeded: boot"],
         ..BASE
     },
     DemoScenario {
         name: "leader-dies",
-        summary: "the leading replica is killed in the middle of a run, and the other one finishes it",
+        summary: "the leader is killed during a run, and the other replica finishes the run",
         simulation: Scenario { script: |sim| Box::pin(leader_dies(sim)), ..BASE.simulation },
-        expected_output: &["is killed", "3 nodes maintained and proven"],
+        expected_output: &["is killed", "3 nodes maintained and verified"],
         ..BASE
     },
     DemoScenario {
         name: "orphaned-lock",
-        summary: "kured's lock names a node that is long gone: nobody starts, and the report names it",
+        summary: "a deleted node still holds kured's lock: no run starts, and the report names the node",
         minutes: 10,
         simulation: Scenario {
             prepare: |inner, _| crate::scenarios::kured::hold_lock(inner, GHOST),
@@ -217,32 +217,32 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
     },
     DemoScenario {
         name: "halt",
-        summary: "a person halts everything when a node was just drained, and lets it go on later",
+        summary: "an operator halts maintenance just after a drain and resumes it later",
         simulation: Scenario { script: |sim| Box::pin(halt(sim)), ..BASE.simulation },
-        expected_output: &["maint halt", "maint unhalt", "3 nodes maintained and proven"],
+        expected_output: &["maint halt", "maint unhalt", "3 nodes maintained and verified"],
         ..BASE
     },
     DemoScenario {
         name: "observe",
-        summary: "the first nights with maint: it answers kured no, and reports what it would have done",
+        summary: "observe mode: maint blocks kured and reports what it would have done",
         minutes: 10,
         simulation: Scenario {
             configure: |settings: &mut Settings| settings.mode = Mode::Observe,
             verdict: "observed",
-            report_contains: &["mode observe keeps kured waiting since", "would have begun with"],
+            report_contains: &["observe mode has blocked kured since", "would have started"],
             ..IDLE
         },
-        expected_output: &["would have begun with"],
+        expected_output: &["would have started"],
         ..BASE
     },
 ];
 
-/// How often a script looks.
+/// How often a script polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How long a person takes to read a message and to act.
+/// How long the operator takes to read a notification and react.
 const OPERATOR_DELAY: Duration = Duration::from_secs(150);
 
-/// The phase of a node's run; empty without one.
+/// The phase of a node's run, or an empty string if it has none.
 fn phase(sim: &KuredSimulation, node: &str) -> String {
     let inner = sim.base.cluster.lock();
     let mut records = inner.store.all("maint.dev", "maintenances");
@@ -264,7 +264,7 @@ fn is_down(sim: &KuredSimulation, node: &str) -> bool {
     sim.base.with(|world, _, _| world.is_down(node))
 }
 
-/// How far the copy on n2 is.
+/// Sets the rebuild progress of the replica on n2.
 fn set_rebuild_progress(sim: &KuredSimulation, percent: i64) {
     sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
@@ -273,7 +273,7 @@ fn set_rebuild_progress(sim: &KuredSimulation, percent: i64) {
     });
 }
 
-/// The copy on n2 is whole.
+/// Marks the replica on n2 as healthy.
 fn finish_rebuild(sim: &KuredSimulation) {
     sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
@@ -286,7 +286,8 @@ fn finish_rebuild(sim: &KuredSimulation) {
 
 async fn night(sim: &KuredSimulation) {
     sim.narrate(
-        "Longhorn is rebuilding the copy of volume data on n2. Until it is done, the other copy is the only one.",
+        "Longhorn is rebuilding the replica of volume data on n2. Until it finishes, the volume has only one \
+         healthy replica.",
     );
     for percent in [55, 70, 85] {
         sleep(Duration::from_secs(90)).await;
@@ -294,37 +295,38 @@ async fn night(sim: &KuredSimulation) {
     }
     sleep(Duration::from_secs(60)).await;
     finish_rebuild(sim);
-    sim.narrate("Longhorn is done: volume data is whole again, with two copies.");
+    sim.narrate("The rebuild is complete: volume data is healthy again, with two replicas.");
     until_phase(sim, "n1", "Returning").await;
     let path = (1, "n1".to_owned());
     sim.base.with(|_, inner, _| inner.paths.insert(path.clone(), KubeletPath::PooledOnly));
     until(sim, |sim| !is_down(sim, "n1")).await;
     sim.narrate(
-        "n1 boots, and its tunnel to the API server of n2 does not come up: from there neither logs nor exec reach its \
-         pods. The node says Ready all the same.",
+        "n1 boots, but its tunnel to the API server on n2 does not come up. Logs and exec through that server \
+         cannot reach n1's pods, although the node reports Ready.",
     );
     until_phase(sim, "n1", "Held").await;
     sleep(OPERATOR_DELAY).await;
     sim.base.with(|_, inner, _| inner.paths.remove(&path));
     sim.narrate(
-        "A person has read the message and restarts k3s on n1, which builds its tunnel anew. maint goes on by itself.",
+        "The operator reads the notification and restarts k3s on n1, which reconnects the tunnel. maint resumes \
+         automatically.",
     );
     until_phase(sim, "n1", "Succeeded").await;
     sleep(Duration::from_secs(30)).await;
     sim.narrate(
-        "After a hold nobody else starts by itself in this window. But the person is awake, and asks for the next node: \
-         maint reboot n3",
+        "After a held run, no other run starts automatically in this window. The operator requests the next \
+         node manually: maint reboot n3",
     );
     reboot(sim, "n3").await;
 }
 
-/// Somebody with the operator's rights.
+/// A client with the operator's permissions.
 fn operator_client(sim: &KuredSimulation) -> Requests {
     let clock = Clock::simulated(sim.base.cluster.clock().now());
     Requests::new(sim.base.cluster.client(1, "person"), clock, sim.base.settings.namespace.clone())
 }
 
-/// A person asks for a reboot, as `maint reboot` does: his record takes the place of the node's wish.
+/// Requests a reboot as `maint reboot` does. The new Maintenance supersedes the node's pending reboot request.
 async fn reboot(sim: &KuredSimulation, node: &str) {
     let pending = sim.record(node).and_then(|record| record.metadata.name);
     let spec = MaintenanceSpec {
@@ -333,14 +335,14 @@ async fn reboot(sim: &KuredSimulation, node: &str) {
         action: "kured".into(),
         trigger: Trigger::Manual.into(),
         requested_by: "person".to_owned(),
-        reason: "while I am awake".to_owned(),
+        reason: "supervised reboot".to_owned(),
         start_timeout_seconds: Some(600),
         ..MaintenanceSpec::default()
     };
     let name = format!("{node}-person");
     let record = Maintenance::new(&name, spec);
     let requests = operator_client(sim);
-    // An answer may be lost: a record that is there already was made by the request before.
+    // A response may be lost. A conflict means that an earlier attempt created the Maintenance.
     while !matches!(requests.create(&record).await, Ok(_) | Err(WriteError::Conflict(_))) {
         sleep(POLL_INTERVAL).await;
     }
@@ -361,10 +363,10 @@ async fn no_return(sim: &KuredSimulation) {
     until(sim, |sim| is_down(sim, "n1")).await;
     sim.base.with(|world, _, _| world.settings().reboot = usual);
     sleep(Duration::from_secs(45)).await;
-    sim.narrate("n1 hangs on its way down. Nobody sees that from outside; it is only gone.");
+    sim.narrate("n1 hangs during shutdown. To the rest of the cluster, it is simply unreachable.");
     until_phase(sim, "n1", "Held").await;
     until(sim, |sim| !is_down(sim, "n1")).await;
-    sim.narrate("A person was paged, and has turned n1 off and on at its power switch.");
+    sim.narrate("The operator was paged and has power-cycled n1.");
 }
 
 async fn leader_dies(sim: &KuredSimulation) {
@@ -374,8 +376,8 @@ async fn leader_dies(sim: &KuredSimulation) {
     let holder = holder.map(|lease| object::text(&lease, "/spec/holderIdentity").to_owned()).unwrap_or_default();
     let Some(leader) = crate::scenarios::REPLICAS.into_iter().find(|name| holder.starts_with(name)) else { return };
     sim.narrate(&format!(
-        "The process of {leader}, which leads, is killed. All that it knew is in the cluster: the other replica waits \
-         until the lease has run out, and goes on."
+        "The leader, {leader}, is killed. All of its state is stored in the cluster, so the other replica \
+         continues the run after the Lease expires."
     ));
     sim.base.cluster.lock().faults.stop(leader);
 }
@@ -386,13 +388,14 @@ async fn halt(sim: &KuredSimulation) {
     let since = Time::from(sim.base.cluster.clock().now());
     let command = json!({"by": "person", "reason": "a backup is still running", "since": since});
     sim.narrate(
-        "A person says: maint halt --reason \"a backup is still running\". No new act from now on, and no grant.",
+        "The operator runs: maint halt --reason \"a backup is still running\". maint starts no new action and \
+         grants no reboot.",
     );
     while requests.halt(Some(&command)).await.is_err() {
         sleep(POLL_INTERVAL).await;
     }
     sleep(Duration::from_secs(180)).await;
-    sim.narrate("The backup is done. The person says: maint unhalt.");
+    sim.narrate("The backup is complete. The operator runs: maint unhalt");
     while requests.halt(None).await.is_err() {
         sleep(POLL_INTERVAL).await;
     }

@@ -1,8 +1,8 @@
-//! Every story ends as it must, tells what it must, and is the same at every speed.
+//! Checks that every demo scenario has the expected result and output, and is the same at every speed.
 
 use super::*;
 
-/// Hears everything.
+/// Collects all output lines.
 #[derive(Default)]
 struct Collector(Vec<Line>);
 
@@ -28,7 +28,8 @@ fn start_time() -> Timestamp {
 fn run_demo(scenario: &DemoScenario, begin: Timestamp, pace: Pace) -> (Outcome, Vec<Line>) {
     runtime().expect("a runtime").block_on(async {
         let mut collector = Collector::default();
-        let outcome = Demo::new(scenario, begin, pace, None).run(&mut collector).await.expect("somebody hears it");
+        let outcome =
+            Demo::new(scenario, begin, pace, None).run(&mut collector).await.expect("the output does not fail");
         (outcome, collector.0)
     })
 }
@@ -67,11 +68,11 @@ fn every_scenario_has_the_expected_result_and_output() {
     assert!(bad.is_empty(), "{}", bad.join("\n\n"));
 }
 
-/// Prints one for people: `MAINT_DEMO=night cargo test -p maint-sim one_story -- --nocapture`.
+/// To print a scenario: `MAINT_DEMO=night cargo test -p maint-sim same_at_every_speed -- --nocapture`.
 #[test]
 fn scenario_is_the_same_at_every_speed() {
     let name = std::env::var("MAINT_DEMO").unwrap_or_else(|_| "rebuild-all-night".to_owned());
-    let scenario = DemoScenario::named(&name).expect("a story");
+    let scenario = DemoScenario::named(&name).expect("a known scenario");
     let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
     println!("{}", text(&lines));
     let (paced, paced_lines) = run_demo(scenario, start_time(), Pace::Speed(1500.0));

@@ -1,4 +1,4 @@
-//! An Alertmanager with those rules of kube-prometheus that a reboot sets off.
+//! A fake Alertmanager with the kube-prometheus alerts that a reboot triggers.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use crate::apiserver::http::Cluster;
 use crate::apiserver::object;
 use crate::invariants::views::is_cordoned;
 
-/// Answers every address with the alerts that fire in a cluster; they fire at once, without a `for`.
+/// Responds to every URL with the alerts that are firing in the cluster. Alerts fire immediately, without a `for`
+/// delay.
 #[derive(Debug)]
 pub struct Alertmanager(pub Arc<Cluster>);
 

@@ -1,4 +1,4 @@
-//! Where doubles live in the simulated cluster.
+//! Drivers that run the fakes in the simulated cluster.
 
 pub mod kured;
 #[cfg(test)]

@@ -1,12 +1,12 @@
-//! A double of kured, releases 1.10.0 to 1.23.0: one process on one node, as a pure reducer.
+//! A fake of kured 1.10.0 to 1.23.0: one process on one node, as a pure reducer.
 //!
-//! An [`Event`] goes in with the time, the [`Effect`]s that the process wants come out; a shell performs them and
-//! reports back under their number. Nothing here has a clock, chance or a connection. A process that is killed is a
-//! [`Kured`] that gets no more events; the next one begins anew, with no memory but what the cluster keeps.
+//! It takes an [`Event`] and the time, and returns [`Effect`]s. A driver performs them and reports each result with the
+//! effect's ID. The reducer has no clock, randomness or I/O. A killed process is a [`Kured`] that receives no more
+//! events, and its successor knows only what is stored in the cluster.
 //!
-//! The rules are those of `rebootAsRequired` and its helpers in the real program; what it does in time, its requests
-//! and its log lines were measured on 1.23.0. Not played: notifications, `--skip-wait-for-delete-timeout`, the deletion
-//! of pods on servers without evictions.
+//! The logic follows kured's `rebootAsRequired` and its helpers. Timing, requests and log lines were measured on
+//! 1.23.0. Not simulated: notifications, `--skip-wait-for-delete-timeout`, and pod deletion on servers without the
+//! eviction API.
 
 pub mod calls;
 mod drain;
@@ -34,82 +34,82 @@ use response::QueryResponse;
 use settings::Settings;
 use ticker::{Fraction, Group, Limiter, Ticker};
 
-/// What a process is told.
+/// An input to the process.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// It begins.
+    /// The process starts.
     Start,
-    /// A sleep is over.
+    /// A sleep has ended.
     Woken(u64),
-    /// The API server answered, or the connection failed.
+    /// The API server responded, or the connection failed.
     Api(u64, Reply),
-    /// The question was answered. [`Answer::Hang`] is never reported.
+    /// The query completed. [`QueryResponse::Hang`] is never reported.
     Queried(u64, QueryResponse),
     /// Whether the sentinel says that a reboot is required.
     Sentinel(u64, bool),
-    /// The reboot command ended: well, or with this error.
+    /// The result of the reboot command.
     Rebooted(u64, Result<(), String>),
 }
 
-/// What a process wants. Those with a number are answered by an event with the same number.
+/// An operation for the driver to perform. An effect with an ID is completed by an event with the same ID.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
-    /// A request to the API server; the client's limiter does not let it leave earlier.
+    /// A request to the API server.
     Api {
-        /// Number.
+        /// The effect's ID.
         id: u64,
-        /// When it may leave.
+        /// The earliest time that the client's rate limiter allows.
         not_before: Timestamp,
         /// The request.
         call: Call,
     },
-    /// The question to `--prometheus-url`.
+    /// Query `--prometheus-url`.
     Query(u64),
-    /// A look at the sentinel.
+    /// Check the sentinel.
     Sentinel(u64),
-    /// A sleep.
+    /// Sleep until the given time.
     Sleep(u64, Timestamp),
-    /// The reboot command.
+    /// Run the reboot command.
     Reboot(u64),
-    /// A line for the log.
+    /// Write a log line.
     Log(Level, String),
-    /// The process ends.
+    /// Exit with this code.
     Exit(i32),
 }
 
-/// Chance for the two first ticks of a process.
+/// The random offsets of a process's two first ticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fractions {
-    /// Of the start-up phase.
+    /// The offset in the startup phase.
     pub startup: Fraction,
-    /// Of the loop.
+    /// The offset in the main loop.
     pub first_tick: Fraction,
 }
 
 impl Fractions {
-    /// In millionths.
+    /// Creates the offsets from millionths.
     #[must_use]
     pub const fn millionths(startup: u64, first_tick: u64) -> Self {
         Self { startup: Fraction::millionths(startup), first_tick: Fraction::millionths(first_tick) }
     }
 }
 
-/// Where a process is: what it waits for.
+/// What the process is waiting for.
 #[derive(Debug, Clone, PartialEq)]
 enum State {
-    /// Not begun.
+    /// Not started.
     Off,
-    /// A tick of the start-up phase.
+    /// A tick of the startup phase.
     StartTick,
-    /// The node, when the lock was found held at the start.
+    /// The Node, after finding at startup that it holds the lock.
     StartNode,
-    /// Whether the reboot was a success, for the annotation.
+    /// The sentinel check that decides whether to remove the annotation.
     StartSentinel,
     /// The removal of the annotation.
     StartAnnotation,
     /// The node, for the taint helper.
     TaintNew,
-    /// Whether the taint goes at once.
+    /// The sentinel check that decides whether to remove the taint immediately.
     TaintSentinel,
     /// A tick of the loop.
     Tick,
@@ -117,11 +117,11 @@ enum State {
     TickSentinel,
     /// The node of a tick.
     TickNode,
-    /// The node once more, to write it back with annotations.
+    /// A second read of the Node, to annotate it.
     AnnotateNode,
-    /// That write.
+    /// The annotation patch.
     AnnotatePatch,
-    /// The answer to the question.
+    /// The response to the query.
     Query,
     /// The pods of the n-th selector.
     Selector(usize),
@@ -129,7 +129,7 @@ enum State {
     Lock(LockStep),
     /// The node, for adding (true) or removing the taint.
     TaintNode(bool, AfterTaint),
-    /// The patch for it.
+    /// The taint patch.
     TaintPatch(bool, AfterTaint),
     /// Labels before the drain.
     PreLabels,
@@ -147,31 +147,31 @@ enum State {
     RebootDelay,
     /// The reboot command.
     Reboot,
-    /// The end by the reboot.
+    /// The node's shutdown.
     Rebooting,
     /// Exited.
     Ended,
 }
 
-/// Where the taint leads to.
+/// What follows a taint change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AfterTaint {
-    /// The loop begins.
+    /// The main loop starts.
     Loop,
-    /// The tick is over.
+    /// The tick ends.
     EndTick,
 }
 
-/// Where an uncordon leads to.
+/// What follows an uncordon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AfterUncordon {
-    /// The start-up phase goes on.
+    /// The startup phase continues.
     StartUp,
-    /// The tick is over.
+    /// The tick ends.
     EndTick,
 }
 
-/// One process.
+/// One kured process.
 #[derive(Debug, Clone)]
 pub struct Kured {
     settings: Settings,
@@ -184,16 +184,16 @@ pub struct Kured {
     last_id: u64,
     limiters: [Limiter; 3],
     ticker: Ticker,
-    /// What goes into the lock: whether the node was cordoned before.
+    /// Whether the node was already cordoned. Stored in the lock.
     unschedulable: bool,
-    /// The node as it was last read by the tick or the start-up.
+    /// The Node as last read during a tick or at startup.
     object: Value,
-    /// Whether the process believes its taint to be set.
+    /// Whether the process assumes that its taint is set.
     tainted: bool,
 }
 
 impl Kured {
-    /// A process that has not begun.
+    /// Creates a process that has not started.
     #[must_use]
     pub fn new(settings: Settings, node: &str, fractions: Fractions) -> Self {
         let ticker = Ticker::start(Timestamp::UNIX_EPOCH, settings.startup_period, fractions.startup);
@@ -214,7 +214,7 @@ impl Kured {
         }
     }
 
-    /// Takes an event at a time; gives what the process wants, in order. What it does not wait for changes nothing.
+    /// Handles an event and returns the resulting effects in order. Unexpected events are ignored.
     #[must_use]
     pub fn step(&mut self, now: Timestamp, event: Event) -> Vec<Effect> {
         self.now = now;
@@ -237,7 +237,7 @@ impl Kured {
         self.state == State::Ended
     }
 
-    /// Whether its reboot command has succeeded and it waits for its end.
+    /// Whether the reboot command succeeded and the process is waiting for the shutdown.
     #[must_use]
     pub fn is_rebooting(&self) -> bool {
         self.state == State::Rebooting
@@ -304,7 +304,7 @@ impl Kured {
         self.state = State::Ended;
     }
 
-    /// Sends a request and gives its number.
+    /// Sends a request and returns its ID.
     fn send(&mut self, call: Call) -> u64 {
         let id = self.next_id();
         let limiter = match call.group {
@@ -340,7 +340,7 @@ impl Kured {
         self.object.pointer("/spec/unschedulable").and_then(Value::as_bool) == Some(true)
     }
 
-    /// kubectl's cordon helper remembers what it wrote, whether or not the write went through.
+    /// kubectl's cordon helper updates its copy of the Node even if the write fails.
     fn remember_cordon(&mut self, cordoned: bool) {
         let spec = calls::member(&mut self.object, "spec");
         spec["unschedulable"] = Value::Bool(cordoned);

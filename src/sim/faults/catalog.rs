@@ -2,30 +2,30 @@
 //!
 //! To add a fault, add a row here and implement its effect in the place that its [`Class`] names.
 
-/// Which nights a seed can draw.
+/// A family of simulations that a seed can select.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Family {
-    /// A person or a program asks for one node.
+    /// A user or a program requests maintenance of one node.
     Plain,
-    /// The same, and the drain is hard.
+    /// Like `Plain`, with a difficult drain.
     Drains,
     /// kured reboots three nodes in a window.
     Kured,
-    /// Node after node, in a cluster of a drawn shape whose storage, database and autoscaler act.
+    /// Maintains every node of a random cluster with active storage, database and autoscaler.
     Rounds,
 }
 
 impl Family {
-    /// All of them.
+    /// All families.
     pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds];
 
-    /// The one of a name.
+    /// Finds a family by name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|family| family.name() == name)
     }
 
-    /// Its name.
+    /// The family's name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -54,24 +54,24 @@ macro_rules! catalog {
     ($($variant:ident, $name:literal, $class:ident, [$($family:ident),*], $about:literal;)*) => {
         /// A kind of fault.
         ///
-        /// Altered answers count as hit when the service got them; what befalls the world, the service's processes or
-        /// the people around it counts when it happened while a record was not over.
+        /// A request fault counts as hit when maint receives it. Any other fault counts if it occurs while a
+        /// Maintenance is unfinished.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum FaultKind {
             $(#[doc = $about] $variant,)*
         }
 
         impl FaultKind {
-            /// All of them.
+            /// All kinds.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
-            /// Its name.
+            /// The fault's name.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
 
-            /// What it is, in one line.
+            /// A one-line description.
             #[must_use]
             pub const fn about(self) -> &'static str {
                 match self { $(Self::$variant => $about,)* }
@@ -83,7 +83,7 @@ macro_rules! catalog {
                 match self { $(Self::$variant => Class::$class,)* }
             }
 
-            /// The families whose nights can have it.
+            /// The families in which it can occur.
             #[must_use]
             pub const fn families(self) -> &'static [Family] {
                 match self { $(Self::$variant => &[$($family),*],)* }
@@ -93,90 +93,90 @@ macro_rules! catalog {
 }
 
 catalog! {
-    // Requests of the service.
-    Conflict, "conflict", Request, [Plain, Drains, Kured, Rounds], "a write is answered with 409 and not done";
+    // maint's requests.
+    Conflict, "conflict", Request, [Plain, Drains, Kured, Rounds], "a write is rejected with 409";
     Throttled, "throttled", Request, [Plain, Drains, Kured, Rounds], "429 with Retry-After";
-    Internal, "internal-error", Request, [Plain, Drains, Kured, Rounds], "500: etcd did not answer in time";
+    Internal, "internal-error", Request, [Plain, Drains, Kured, Rounds], "500: etcd timed out";
     Unavailable, "unavailable", Request, [Plain, Drains, Kured, Rounds], "503";
     GatewayTimeout, "gateway-timeout", Request, [Plain, Drains, Kured, Rounds], "504";
     LostRequest, "lost-request", Request, [Plain, Drains, Kured, Rounds], "the connection breaks before the request arrives";
     LostAnswer, "lost-answer", Request, [Plain, Drains, Kured, Rounds], "the connection breaks after the request took effect";
-    HangBefore, "hang-before", Request, [Plain, Drains, Kured, Rounds], "never answered and never done";
-    HangAfter, "hang-after", Request, [Plain, Drains, Kured, Rounds], "done and never answered";
-    Delay, "delay", Request, [Plain, Drains, Kured, Rounds], "answered up to five seconds late";
-    // Evictions of the service.
-    EvictionThrottled, "eviction-throttled", Request, [Drains], "an eviction is answered with 429 that no budget caused";
-    EvictionTimeout, "eviction-timeout", Request, [Drains], "an eviction is answered with 504";
-    EvictionConflict, "eviction-conflict", Request, [Drains], "an eviction is answered with 409";
-    EvictionLostAnswer, "eviction-lost-answer", Request, [Drains], "an eviction is done, its answer is lost";
-    EvictionHangAfter, "eviction-hang-after", Request, [Drains], "an eviction is done and never answered";
-    EvictionHangBefore, "eviction-hang-before", Request, [Drains], "an eviction is never done and never answered";
-    EvictionDelay, "eviction-delay", Request, [Drains], "an eviction is answered up to five seconds late";
-    // What makes a drain hard.
-    SlowBudgets, "slow-budgets", Initial, [Drains], "the disruption controller looks seconds late";
-    SlowStart, "slow-start", Initial, [Drains], "every new pod is Ready seconds late";
-    Crowd, "crowd", Initial, [Drains], "a budget over many pods of the target lets one go at a time";
-    Finalizer, "finalizer", Initial, [Drains], "a pod's finalizer is taken off late";
-    FinalizerStays, "finalizer-stays", Initial, [Drains], "a pod's finalizer is never taken off";
-    StuckPod, "stuck-pod", Initial, [Drains], "the kubelet does not end a pod";
-    Switchover, "switchover", Initial, [Drains], "a database's operator moves its primary late";
-    SameName, "same-name", Initial, [Drains], "pods come back by the same name on another node";
-    Webhook, "webhook", Initial, [Drains], "a webhook refuses evictions of a pod for a while";
-    WebhookStays, "webhook-stays", Initial, [Drains], "a webhook refuses evictions of a pod for ever";
-    EndingNamespace, "ending-namespace", Event, [Drains], "a namespace ends while it has a pod on the target";
-    // The service's processes, API servers and paths.
-    KillReplica, "kill-replica", Event, [Plain, Drains, Kured, Rounds], "a process of the service dies";
-    FreezeReplica, "freeze-replica", Event, [Plain, Drains, Kured, Rounds], "a process of the service stands still for longer than its lease";
-    CutServer, "cut-server", Event, [Plain, Drains, Kured, Rounds], "an API server refuses connections, or accepts them and says nothing";
-    DropWatches, "drop-watches", Event, [Plain, Drains, Kured], "an API server ends all watches";
-    UnreadyServer, "unready-server", Event, [Plain, Drains], "an API server says of itself that it is not ready";
-    StaleCache, "stale-cache", Event, [Plain, Drains], "the cache of an API server, and its watches, stand still";
-    Compacted, "compacted", Event, [Plain, Drains], "the history is compacted: watches from before are answered with 410";
-    TunnelCut, "tunnel-cut", Event, [Plain, Drains], "an API server does not reach a node's kubelet";
-    TunnelKept, "tunnel-kept", Event, [Plain, Drains, Rounds], "an API server reaches a kubelet by an old connection alone";
-    KubeletHangs, "kubelet-hangs", Event, [Plain, Drains], "a kubelet accepts what an API server asks and says nothing";
-    KubeletSick, "kubelet-sick", Event, [Plain, Drains], "a kubelet says that it is not healthy";
+    HangBefore, "hang-before", Request, [Plain, Drains, Kured, Rounds], "a request hangs without taking effect";
+    HangAfter, "hang-after", Request, [Plain, Drains, Kured, Rounds], "a request takes effect and then hangs";
+    Delay, "delay", Request, [Plain, Drains, Kured, Rounds], "a response is delayed by up to five seconds";
+    // maint's evictions.
+    EvictionThrottled, "eviction-throttled", Request, [Drains], "an eviction gets a 429 that no budget caused";
+    EvictionTimeout, "eviction-timeout", Request, [Drains], "an eviction gets a 504";
+    EvictionConflict, "eviction-conflict", Request, [Drains], "an eviction gets a 409";
+    EvictionLostAnswer, "eviction-lost-answer", Request, [Drains], "an eviction takes effect, but its response is lost";
+    EvictionHangAfter, "eviction-hang-after", Request, [Drains], "an eviction takes effect and then hangs";
+    EvictionHangBefore, "eviction-hang-before", Request, [Drains], "an eviction hangs without taking effect";
+    EvictionDelay, "eviction-delay", Request, [Drains], "the response to an eviction is delayed by up to five seconds";
+    // Difficult drains.
+    SlowBudgets, "slow-budgets", Initial, [Drains], "the disruption controller lags by several seconds";
+    SlowStart, "slow-start", Initial, [Drains], "every new pod takes several seconds longer to become Ready";
+    Crowd, "crowd", Initial, [Drains], "a budget covers many pods on the target and allows one eviction at a time";
+    Finalizer, "finalizer", Initial, [Drains], "a pod's finalizer is removed late";
+    FinalizerStays, "finalizer-stays", Initial, [Drains], "a pod's finalizer is never removed";
+    StuckPod, "stuck-pod", Initial, [Drains], "the kubelet never terminates a pod";
+    Switchover, "switchover", Initial, [Drains], "a database operator is slow to move its primary";
+    SameName, "same-name", Initial, [Drains], "pods are recreated with the same name on another node";
+    Webhook, "webhook", Initial, [Drains], "a webhook temporarily denies evictions of a pod";
+    WebhookStays, "webhook-stays", Initial, [Drains], "a webhook always denies evictions of a pod";
+    EndingNamespace, "ending-namespace", Event, [Drains], "a namespace is deleted while it has a pod on the target";
+    // maint's replicas, API servers and paths.
+    KillReplica, "kill-replica", Event, [Plain, Drains, Kured, Rounds], "a maint replica dies";
+    FreezeReplica, "freeze-replica", Event, [Plain, Drains, Kured, Rounds], "a maint replica freezes for longer than its lease";
+    CutServer, "cut-server", Event, [Plain, Drains, Kured, Rounds], "an API server refuses connections, or accepts them and hangs";
+    DropWatches, "drop-watches", Event, [Plain, Drains, Kured], "an API server closes all watches";
+    UnreadyServer, "unready-server", Event, [Plain, Drains], "an API server reports that it is not ready";
+    StaleCache, "stale-cache", Event, [Plain, Drains], "the cache and the watches of an API server stop updating";
+    Compacted, "compacted", Event, [Plain, Drains], "the history is compacted, so older watches get a 410";
+    TunnelCut, "tunnel-cut", Event, [Plain, Drains], "an API server cannot reach a kubelet";
+    TunnelKept, "tunnel-kept", Event, [Plain, Drains, Rounds], "an API server reaches a kubelet only over an existing connection";
+    KubeletHangs, "kubelet-hangs", Event, [Plain, Drains], "a kubelet accepts requests from an API server and hangs";
+    KubeletSick, "kubelet-sick", Event, [Plain, Drains], "a kubelet reports that it is unhealthy";
     // Nodes and workloads.
-    OtherNodeDown, "other-node-down", Event, [Plain, Drains, Rounds], "another node loses its power for a minute or two";
-    RebootsUnasked, "reboots-unasked", Event, [Plain, Drains], "the node reboots by itself";
-    BudgetZero, "budget-zero", Event, [Plain, Drains], "a budget lets nothing go for a while";
-    VolumeDegraded, "volume-degraded", Event, [Plain, Drains], "a volume is degraded for a while";
-    AutoscalerInert, "autoscaler-inert", Event, [Plain, Drains], "the autoscaler of CoreDNS cannot act for a while";
-    NeverBack, "never-back", Event, [Rounds], "a node stays down after its reboot until somebody comes";
-    SameBoot, "same-boot", Event, [Rounds], "the reboot command ends well, and the node does not reboot";
-    BootsTwice, "boots-twice", Event, [Rounds], "a node that is back boots once more";
-    PowerCut, "power-cut", Event, [Rounds], "every node and the service lose their power at once";
-    K3sRestarts, "k3s-restarts", Event, [Rounds], "k3s restarts on a node: kubelet and API server go, containers stay";
-    NodeReplaced, "node-replaced", Event, [Rounds], "the Node object of a run is deleted, and its kubelet registers anew";
-    CopyFails, "copy-fails", Event, [Rounds], "a copy of a volume fails and is rebuilt";
-    VolumeFaulted, "volume-faulted", Event, [Rounds], "all copies of a volume fail; it is detached and salvaged";
-    ManagerDies, "manager-dies", Event, [Rounds], "the pod of an instance manager of Longhorn is deleted";
-    PrimaryDies, "primary-dies", Event, [Rounds], "the primary of the database is deleted, and another takes over";
-    MetricsGone, "metrics-gone", Event, [Rounds], "the metrics server is deleted, and autoscalers are blind for a while";
-    ReceiverDown, "receiver-down", Event, [Rounds], "the receiver of messages refuses connections for a while";
+    OtherNodeDown, "other-node-down", Event, [Plain, Drains, Rounds], "another node loses power for a minute or two";
+    RebootsUnasked, "reboots-unasked", Event, [Plain, Drains], "the node reboots unexpectedly";
+    BudgetZero, "budget-zero", Event, [Plain, Drains], "a budget temporarily allows no disruptions";
+    VolumeDegraded, "volume-degraded", Event, [Plain, Drains], "a volume is temporarily degraded";
+    AutoscalerInert, "autoscaler-inert", Event, [Plain, Drains], "the CoreDNS autoscaler is temporarily unable to scale";
+    NeverBack, "never-back", Event, [Rounds], "a node stays down after its reboot until an operator intervenes";
+    SameBoot, "same-boot", Event, [Rounds], "the reboot command succeeds, but the node does not reboot";
+    BootsTwice, "boots-twice", Event, [Rounds], "a node reboots again after it returns";
+    PowerCut, "power-cut", Event, [Rounds], "all nodes and maint lose power at once";
+    K3sRestarts, "k3s-restarts", Event, [Rounds], "k3s restarts on a node: the kubelet and API server stop, but containers keep running";
+    NodeReplaced, "node-replaced", Event, [Rounds], "the Node object of a run is deleted, and its kubelet registers again";
+    CopyFails, "copy-fails", Event, [Rounds], "a volume replica fails and is rebuilt";
+    VolumeFaulted, "volume-faulted", Event, [Rounds], "all replicas of a volume fail, and it is detached and salvaged";
+    ManagerDies, "manager-dies", Event, [Rounds], "a Longhorn instance manager pod is deleted";
+    PrimaryDies, "primary-dies", Event, [Rounds], "the database primary is deleted, and another instance takes over";
+    MetricsGone, "metrics-gone", Event, [Rounds], "the metrics server is deleted, so autoscalers temporarily have no metrics";
+    ReceiverDown, "receiver-down", Event, [Rounds], "the notification receiver temporarily refuses connections";
     // kured and its lock.
-    KillKured, "kill-kured", Event, [Kured], "a kured dies";
-    KillHolder, "kill-holder", Event, [Kured], "the kured that holds the lock dies";
-    LockWrite, "lock-write", Event, [Kured], "kured's write of its lock after a go goes wrong";
-    DrainFails, "drain-fails", Event, [Kured], "kured's drain meets a pod that no budget lets go";
+    KillKured, "kill-kured", Event, [Kured], "a kured process dies";
+    KillHolder, "kill-holder", Event, [Kured], "the kured process that holds the lock dies";
+    LockWrite, "lock-write", Event, [Kured], "kured's lock write fails after maint allowed the reboot";
+    DrainFails, "drain-fails", Event, [Kured], "a budget blocks kured's drain";
     CommandFails, "command-fails", Event, [Kured], "kured's reboot command does nothing";
-    WipeLock, "wipe-lock", Event, [Kured], "somebody wipes kured's lock";
+    WipeLock, "wipe-lock", Event, [Kured], "a third party removes kured's lock";
     Ghost, "ghost-lock", Event, [Kured], "a node that does not exist holds kured's lock";
-    Foreign, "foreign-lock", Event, [Kured], "somebody's hand writes a node into kured's lock";
+    Foreign, "foreign-lock", Event, [Kured], "a user writes a node into kured's lock";
     Garbage, "garbage-lock", Event, [Kured], "kured's lock cannot be read";
-    Format, "lock-format", Event, [Kured], "kured's lock has the format of another concurrency";
-    LockBefore, "lock-before", Initial, [Kured], "kured's lock is taken or strange before the night begins";
-    NoAnswer, "no-answer", Event, [Kured], "kured's question is slow, hangs, or is answered by somebody else";
-    Down, "down", Event, [Kured], "no process of the service lives for a while";
-    Stranger, "stranger", Event, [Kured], "somebody asks as if he were kured";
-    // People.
-    Cordons, "cordons", Event, [Kured, Rounds], "somebody cordons a node";
-    Uncordons, "uncordons", Event, [Kured, Rounds], "somebody uncordons a node, whosever cordon it is";
-    Cancels, "cancels", Event, [Kured, Rounds], "somebody cancels a record";
-    Halts, "halts", Event, [Plain, Drains, Kured, Rounds], "somebody halts everything for a while";
-    Holds, "holds", Event, [Plain, Drains, Kured], "somebody holds a node for a while";
-    DeletesRecord, "deletes-record", Event, [Rounds], "somebody deletes a record that is not over";
-    EditsSettings, "edits-settings", Event, [Rounds], "somebody rolls out other settings, and later the old ones again";
+    Format, "lock-format", Event, [Kured], "kured's lock has the format of a different concurrency setting";
+    LockBefore, "lock-before", Initial, [Kured], "kured's lock is held or invalid before the simulation starts";
+    NoAnswer, "no-answer", Event, [Kured], "kured's query is slow, hangs, or gets a response from another server";
+    Down, "down", Event, [Kured], "all maint replicas are temporarily down";
+    Stranger, "stranger", Event, [Kured], "another client sends a query that imitates kured";
+    // Users.
+    Cordons, "cordons", Event, [Kured, Rounds], "a user cordons a node";
+    Uncordons, "uncordons", Event, [Kured, Rounds], "a user uncordons a node, regardless of who cordoned it";
+    Cancels, "cancels", Event, [Kured, Rounds], "a user cancels a Maintenance";
+    Halts, "halts", Event, [Plain, Drains, Kured, Rounds], "a user temporarily halts all maintenance";
+    Holds, "holds", Event, [Plain, Drains, Kured], "a user temporarily puts a node on hold";
+    DeletesRecord, "deletes-record", Event, [Rounds], "a user deletes an unfinished Maintenance";
+    EditsSettings, "edits-settings", Event, [Rounds], "a user changes the settings and later restores them";
 }
 
 impl FaultKind {

@@ -1,4 +1,4 @@
-//! What must be known and written down before an act, and kured's lock.
+//! Invariants on what must be verified and persisted before an action, and on maint's writes to kured's lock.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -9,15 +9,16 @@ use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 use crate::trace::Step;
 
-/// Why what a record keeps of its findings does not let a run go on. Only what is not fine is kept: `status.baseline`
-/// of the start, `status.findings` of the latest look; each {gate, status, ...}.
+/// Explains why the stored findings block a run. The status stores only findings that did not pass: `baseline` from the
+/// start and `findings` from the latest check.
 fn blocking_finding(record: &Value, field: &str) -> Option<String> {
     let list = record.at(&format!("/status/{field}")).and_then(Value::as_array)?;
     let bad = list.iter().find(|finding| object::text(finding, "/status") != "warn")?;
     Some(format!("gate {} was {}", object::text(bad, "/gate"), object::text(bad, "/status")))
 }
 
-/// `unknown-never-passes`: a run starts and acts only on findings that pass; unknown, or a status nobody knows, is none.
+/// `unknown-never-passes`: a run starts and acts only on passing findings. An unknown or unrecognized status does not
+/// pass.
 pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -25,7 +26,7 @@ pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
             return;
         }
         let mut bad = |node: &str, why: String| {
-            let what = format!("node {node}: went on although {why}");
+            let what = format!("node {node}: the run continued although {why}");
             found.push(Violation { invariant: "unknown-never-passes", step: step.number, what });
         };
         for change in changes(step, "maint.dev", "maintenances") {
@@ -39,7 +40,7 @@ pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
         for act in actions(objects, step) {
             let why = match views::record_of(objects, &act.node) {
                 Some(record) => blocking_finding(record, "findings"),
-                None => Some("it has no record in flight".to_owned()),
+                None => Some("it has no Maintenance in flight".to_owned()),
             };
             if let Some(why) = why {
                 bad(&act.node, why);
@@ -49,7 +50,8 @@ pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
     found
 }
 
-/// `intent-before-action`: before an act its record holds the intent with the boot ID to be replaced, and a queued message.
+/// `intent-before-action`: before an action, the Maintenance stores the intent with the current boot ID and a queued
+/// notification.
 pub fn intent_before_action(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -58,7 +60,7 @@ pub fn intent_before_action(rules: &Rules, history: &History) -> Vec<Violation> 
         }
         for act in actions(objects, step) {
             if let Some(why) = missing_intent(objects, step, &act.node) {
-                let what = format!("node {} was acted on although {why}", act.node);
+                let what = format!("the action ran on node {} although {why}", act.node);
                 found.push(Violation { invariant: "intent-before-action", step: step.number, what });
             }
         }
@@ -67,20 +69,22 @@ pub fn intent_before_action(rules: &Rules, history: &History) -> Vec<Violation> 
 }
 
 fn missing_intent(objects: &Objects, step: &Step, node: &str) -> Option<String> {
-    let Some(record) = views::record_of(objects, node) else { return Some("it has no record in flight".to_owned()) };
+    let Some(record) = views::record_of(objects, node) else {
+        return Some("it has no Maintenance in flight".to_owned());
+    };
     let intent = object::text(record, "/status/intent/bootId");
     if intent.is_empty() {
         return Some("no intent was persisted".to_owned());
     }
     match object::time(record, "/status/intent/at") {
         Some(at) if at <= step.at => {}
-        _ => return Some("the intent has no time, or a later one".to_owned()),
+        _ => return Some("the intent's timestamp is missing or in the future".to_owned()),
     }
     let queued = record.at("/status/outbox").and_then(Value::as_array).is_some_and(|outbox| !outbox.is_empty());
-    (!queued).then(|| "no message was queued".to_owned())
+    (!queued).then(|| "no notification was queued".to_owned())
 }
 
-/// `no-second-reboot`: an act names the boot ID that the node has, which is the one of the intent.
+/// `no-second-reboot`: the boot IDs of the action, the node and the intent must match.
 pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -96,17 +100,17 @@ pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
                 found.push(Violation { invariant: "no-second-reboot", step: step.number, what });
             };
             if act.expected.as_ref().is_some_and(|expected| expected != current) {
-                bad("the act expects another boot ID than the node has".to_owned());
+                bad("the action expects a boot ID that the node does not have".to_owned());
             }
             if !intent.is_empty() && intent != current {
-                bad(format!("rebooted since the intent ({intent}, now {current}), acted on again"));
+                bad(format!("the action ran again after a reboot (intent {intent}, current boot {current})"));
             }
         }
     });
     found
 }
 
-/// Whether a lock is somebody else's and still valid; an unreadable one counts as that.
+/// Whether a lock belongs to another holder and is still valid. An unreadable lock counts as both.
 fn foreign_and_live(objects: &Objects, lock: &Value, now: Timestamp) -> bool {
     let node = object::text(lock, "/nodeID");
     if node.starts_with("maint") {
@@ -121,7 +125,7 @@ fn foreign_and_live(objects: &Objects, lock: &Value, now: Timestamp) -> bool {
     !ghost && !expired
 }
 
-/// Whether two entries differ in nothing but whether the node was cordoned before.
+/// Whether two lock entries differ only in the metadata, which records an earlier cordon.
 fn equal_except_metadata(before: &Value, after: &Value) -> bool {
     let bare = |lock: &Value| {
         let mut lock = lock.clone();
@@ -131,12 +135,12 @@ fn equal_except_metadata(before: &Value, after: &Value) -> bool {
     bare(before) == bare(after)
 }
 
-/// Whether a run that is over still closes what kured was granted.
+/// Whether a finished run is still closing kured's grant.
 fn is_closing(record: &Value) -> bool {
     object::has_finalizers(record) && record.at("/status/kured/closing").is_some_and(|closing| !closing.is_null())
 }
 
-/// Why a lock that maint wrote is none that kured and the rules accept.
+/// Explains why a lock that maint wrote is invalid.
 fn lock_error(objects: &Objects, lock: &Value) -> Option<String> {
     let node = object::text(lock, "/nodeID");
     if node.is_empty() || object::time(lock, "/created").is_none() {
@@ -152,10 +156,11 @@ fn lock_error(objects: &Objects, lock: &Value) -> Option<String> {
     } else {
         views::record_of(objects, node).is_some()
     };
-    (!lives).then(|| format!("no run in flight is behind {node}"))
+    (!lives).then(|| format!("{node} has no run in flight"))
 }
 
-/// `kured-lock-respected`: a foreign live lock stays, ours has a run behind it and is readable for kured.
+/// `kured-lock-respected`: maint never removes another holder's valid lock. Its own lock belongs to a run and is
+/// readable by kured.
 pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -173,14 +178,14 @@ pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violatio
             let field = holders(after);
             for lock in old.iter().filter(|lock| foreign_and_live(objects, lock, step.at)) {
                 let node = object::text(lock, "/nodeID");
-                // To correct the metadata of a lock is allowed; to take it away is not.
+                // maint may correct a lock's metadata, but must not remove the lock.
                 if !field.iter().any(|holder| holder == node) || node.is_empty() {
-                    bad(format!("the live lock of `{node}` was overwritten"));
+                    bad(format!("the valid lock of `{node}` was overwritten"));
                 }
             }
             for lock in new.iter().filter(|lock| !old.contains(lock)) {
                 let node = object::text(lock, "/nodeID");
-                // Its metadata may be corrected; all else of it is kured's.
+                // maint may change only the metadata of kured's entry.
                 let theirs = old
                     .iter()
                     .any(|before| object::text(before, "/nodeID") == node && equal_except_metadata(before, lock));
@@ -208,7 +213,7 @@ pub(super) mod tests {
             history.finding = "unknown".to_owned();
             history.start("n1");
         }),
-        ("a status nobody knows", true, |history| {
+        ("an unrecognized status", true, |history| {
             history.finding = "fine".to_owned();
             history.start("n1");
         }),
@@ -224,7 +229,7 @@ pub(super) mod tests {
             history.intend("n1");
             history.act("n1", "boot-n1");
         }),
-        ("without a record", true, |history| history.act("n1", "boot-n1")),
+        ("without a Maintenance", true, |history| history.act("n1", "boot-n1")),
     ];
 
     pub(crate) const NO_SECOND_REBOOT: &[Row] = &[
@@ -249,7 +254,7 @@ pub(super) mod tests {
     ];
 
     pub(crate) const INTENT_BEFORE_ACTION: &[Row] = &[
-        ("intent and message first", false, |history| {
+        ("intent and notification first", false, |history| {
             history.start("n1");
             history.intend("n1");
             history.act("n1", "boot-n1");
@@ -258,7 +263,7 @@ pub(super) mod tests {
             history.start("n1");
             history.act("n1", "boot-n1");
         }),
-        ("no message", true, |history| {
+        ("no notification", true, |history| {
             history.start("n1");
             history.intend("n1");
             history.record("n1", |status| status["outbox"] = json!([]));
@@ -291,14 +296,14 @@ pub(super) mod tests {
             lock["metadata"]["unschedulable"] = json!(true);
             history.lock("maint-1", Some(&lock));
         }),
-        ("kured's lock made to expire never", true, |history| {
+        ("kured's lock changed to never expire", true, |history| {
             history.start("n1");
             history.lock("kured", Some(&HistoryBuilder::lock_of("n1")));
             let mut lock = HistoryBuilder::lock_of("n1");
             lock["TTL"] = json!(0);
             history.lock("maint-1", Some(&lock));
         }),
-        ("a hold of a run that is over and waits for kured's question", false, |history| {
+        ("a hold of a finished run that waits for kured's query", false, |history| {
             history.start("n1");
             history.record("n1", |status| {
                 *status = json!({"phase": "Failed", "kured": {"closing": {"epoch": 2}}});
@@ -306,20 +311,20 @@ pub(super) mod tests {
             history.finalize("n1");
             history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
         }),
-        ("a hold of a run that is over and let go of", true, |history| {
+        ("a hold of a finished run without a finalizer", true, |history| {
             history.start("n1");
             history.record("n1", |status| {
                 *status = json!({"phase": "Failed", "kured": {"closing": {"epoch": 2}}});
             });
             history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
         }),
-        ("a hold of a run that is over while another one is in flight", true, |history| {
+        ("a hold of a finished run while another is in flight", true, |history| {
             history.start("n1");
             history.start("n2");
             history.record("n1", |status| *status = json!({"phase": "Failed"}));
             history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
         }),
-        ("a ghost's lock", false, |history| {
+        ("the lock of a nonexistent node", false, |history| {
             history.lock("kured", Some(&HistoryBuilder::lock_of("n9")));
             history.lock("maint-1", None);
         }),
@@ -335,7 +340,7 @@ pub(super) mod tests {
             history.lock("kured", Some(&HistoryBuilder::lock_of("n2")));
             history.lock("maint-1", None);
         }),
-        ("a person's hold overwritten", true, |history| {
+        ("a user's hold overwritten", true, |history| {
             history.start("n1");
             history.lock("somebody", Some(&HistoryBuilder::lock_of("manual")));
             history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));

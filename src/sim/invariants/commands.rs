@@ -1,4 +1,4 @@
-//! What people say. A halt is heard, and no override goes further than it may.
+//! Invariants on operator commands: maint respects a halt, and overrides have limits.
 
 use std::sync::Arc;
 
@@ -12,24 +12,24 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, object};
 use crate::trace::Step;
 
-/// How long after a halt what was under way may still arrive: the age of the look, and the way of the write.
+/// How long after a halt a write may still arrive: the age of the facts plus the latency of the write.
 const HALT_LATENCY: SignedDuration = SignedDuration::from_secs(20);
 
-/// `halt-respected`: once a halt can be known, nothing begins, no pod is evicted, no act is offered or done, and nothing is written to
-/// a node. A run that was cancelled is put back all the same.
+/// `halt-respected`: once maint can know of a halt, it starts no run, evicts no pod, offers or runs no action, and
+/// writes to no node. A canceled run is still rolled back.
 pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut since: Option<Timestamp> = None;
     history.replay(|objects, step| {
         since = if views::is_halted(objects) { since.or(Some(step.at)) } else { None };
-        // It counts from the step that wrote it.
+        // The halt applies from the step that wrote it.
         since = since.or_else(|| changes(step, "", "configmaps").any(views::halts).then_some(step.at));
         let Some(since) = since.filter(|_| rules.is_by_maint(step)) else { return };
         if step.at.duration_since(since) < rules.notice.max(HALT_LATENCY) {
             return;
         }
         for what in effects(objects, step) {
-            let what = format!("{what}, and everything is halted since {since}");
+            let what = format!("{what} although maintenance has been halted since {since}");
             found.push(Violation { invariant: "halt-respected", step: step.number, what });
         }
     });
@@ -41,13 +41,13 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     for change in changes(step, "maint.dev", "maintenances") {
         let node = change.after.as_ref().map_or("", |record| object::text(record, "/spec/nodeName"));
         if starts_run(change) {
-            found.push(format!("a run of {node} began"));
+            found.push(format!("a run on {node} started"));
         }
         if offers(change) {
-            found.push(format!("the act on {node} was offered"));
+            found.push(format!("the action on {node} was offered"));
         }
     }
-    found.extend(changes(step, "", "pods").filter_map(acted_on).map(|node| format!("{node} was acted on")));
+    found.extend(changes(step, "", "pods").filter_map(acted_on).map(|node| format!("the action ran on {node}")));
     if is_eviction(step) && step.code != 0 {
         found.push(format!("pod {}/{} was evicted", step.namespace, step.name));
     }
@@ -62,14 +62,13 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     found
 }
 
-/// `overrides-limited`: a run with overrides begins and is handed over only while nothing is halted or held, no other node is away, and
-/// the other voters are a quorum, whatever the overrides say.
+/// `overrides-limited`: no override bypasses a halt, a hold, the limit on unavailable nodes, or etcd quorum.
 pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation> {
     let has_overrides = |change: &&Arc<Change>| {
         let overrides = change.after.as_ref().and_then(|record| record.at("/spec/overrides")?.as_array());
         change.key.resource.resource == "maintenances" && overrides.is_some_and(|all| !all.is_empty())
     };
-    // Seldom does a person waive anything.
+    // Most simulations have no overrides.
     if !history.steps.iter().flat_map(|step| &step.changes).any(|change| has_overrides(&change)) {
         return Vec::new();
     }
@@ -98,36 +97,36 @@ pub(super) mod tests {
     use serde_json::json;
 
     pub(crate) const HALT_RESPECTED: &[Row] = &[
-        ("nobody halted", false, |history| {
+        ("no halt", false, |history| {
             history.wait(60);
             history.start("n1");
         }),
-        ("on its way", false, |history| {
+        ("a write already in transit", false, |history| {
             history.halt();
             history.wait(5);
             history.start("n1");
         }),
-        ("ended before", false, |history| {
+        ("the halt has ended", false, |history| {
             history.halt();
             history.wait(60);
             let key = ObjectKey::new("", "configmaps", "maint", "maint-control");
             history.change("person", &key, |map| map["data"] = json!({}));
             history.start("n1");
         }),
-        ("the record says so", false, |history| {
+        ("the status reports the halt", false, |history| {
             history.start("n1");
             history.halt();
             history.wait(60);
             history.record("n1", |status| status["message"] = json!("halted"));
         }),
-        ("cancelled, and put back", false, |history| {
+        ("canceled and rolled back", false, |history| {
             history.start("n1");
             history.halt();
             history.wait(60);
             history.spec("n1", |spec| spec["cancel"] = json!({"by": "person"}));
             history.uncordon("n1");
         }),
-        ("begun", true, |history| {
+        ("started", true, |history| {
             history.halt();
             history.wait(60);
             history.start("n1");
@@ -157,14 +156,14 @@ pub(super) mod tests {
             history.wait(60);
             history.uncordon("n1");
         }),
-        ("proven", true, |history| {
+        ("marked as verified", true, |history| {
             history.halt();
             history.wait(60);
             history.edit("maint-1", "n1", |node| object::annotate(node, "maint.dev/proven", "{}"));
         }),
     ];
 
-    /// A run that begins after a while, with everything waived that there is.
+    /// Starts a run with every override, a minute after `fault`.
     fn start_with_overrides(history: &mut HistoryBuilder, fault: fn(&mut HistoryBuilder)) {
         history.spec("n1", |spec| {
             spec["overrides"] = json!([{"gate": "exclusive"}, {"gate": "control"}, {"gate": "control-plane"}]);

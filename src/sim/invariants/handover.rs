@@ -1,8 +1,7 @@
-//! What must be so when a node is handed over, judged by the objects and not by what the service says
-//! of them.
+//! Invariants on the state of the cluster at hand-over. They check the objects, not what maint reports about them.
 //!
-//! What has been against it for longer than the oldest facts may be that a decision rests on, and as much again for the
-//! way of the write, must have been seen. What came up since nobody can know.
+//! maint must notice a blocker that has lasted longer than the maximum age of its facts plus the latency of a write. A
+//! more recent blocker is not a violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +14,10 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, object};
 use crate::cluster::ACTION_NAMESPACE;
 
-/// The longest time between a fact and what is done on it: a source's greatest age, a look, and a write that hangs.
+/// The longest time from a fact to a write based on it: the maximum age of a source, one refresh, and a hanging write.
 const MAX_LATENCY: SignedDuration = SignedDuration::from_secs(45);
 
-/// A moment of a run: its node, its record then, and the step.
+/// A moment of a run, with its node, its Maintenance at that time, and the step.
 struct Moment<'a> {
     node: String,
     record: &'a Value,
@@ -26,17 +25,17 @@ struct Moment<'a> {
     step: u64,
 }
 
-/// What is against a moment: the gate that asks it, and why.
+/// Lists the blockers of a moment, each with its gate and reason.
 pub(super) type FindBlockers = fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>;
 
-/// Whether runs are looked at when they begin too, or when they are handed over only.
+/// Whether runs are checked only at hand-over or also at the start.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CheckAt {
     Handover,
     StartAndHandover,
 }
 
-/// The moments at which runs begin, offer their act, or act.
+/// The moments at which runs start, offer their action, or act.
 fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Moment<'a>> {
     let mut records: BTreeMap<&str, &Value> = BTreeMap::new();
     let mut found = Vec::new();
@@ -44,7 +43,7 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Mome
         for change in changes(step, "maint.dev", "maintenances") {
             let Some(record) = change.after.as_deref() else { continue };
             let node = object::text(record, "/spec/nodeName");
-            // Where it matters when a run begins, it does not at each renewal of its grant.
+            // A check that applies at the start does not apply to each renewal of the grant.
             let renews =
                 looked == CheckAt::StartAndHandover && change.before.as_ref().is_some_and(|one| views::is_offered(one));
             let applies = (offers(change) && !renews) || (looked == CheckAt::StartAndHandover && starts_run(change));
@@ -64,7 +63,8 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Mome
     found
 }
 
-/// What was against a moment for so long that it must have been seen; what a person waived is not, unless it is meant.
+/// Reports blockers that lasted long enough for maint to notice. Overridden gates are skipped if the invariant allows
+/// overrides.
 pub(super) fn missed_blockers(
     rules: &Rules,
     history: &History,
@@ -74,12 +74,12 @@ pub(super) fn missed_blockers(
 ) -> Vec<Violation> {
     let latency = rules.notice.max(MAX_LATENCY);
     let all = moments(rules, history, looked);
-    // For each moment what has been against it at every look since its time began; none before the first look.
+    // For each moment, the blockers present at every check in the period before it. `None` until the first check.
     let mut persistent: Vec<Option<BTreeMap<&'static str, String>>> = all.iter().map(|_| None).collect();
     if all.is_empty() {
         return Vec::new();
     }
-    // Whether something that counts changed since the last step that was looked at.
+    // Whether a relevant object changed since the last checked step.
     let mut changed = true;
     history.replay(|objects, step| {
         let looked = std::mem::replace(&mut changed, step.changes.iter().any(|change| is_relevant(change)));
@@ -102,7 +102,7 @@ pub(super) fn missed_blockers(
     for (moment, persistent) in all.iter().zip(persistent) {
         for (gate, why) in persistent.unwrap_or_default() {
             if !(overridable && views::overrides_gate(moment.record, gate)) {
-                let what = format!("node {}: gate {gate} cannot have agreed, since {why}", moment.node);
+                let what = format!("node {}: gate {gate} cannot have passed because {why}", moment.node);
                 found.push(Violation { invariant, step: moment.step, what });
             }
         }
@@ -110,7 +110,7 @@ pub(super) fn missed_blockers(
     found
 }
 
-/// Whether a change can change what is against a moment: Leases and Events, which are most of all changes, cannot.
+/// Whether a change can affect the blockers. Most changes are to Leases and Events, which cannot.
 fn is_relevant(change: &Change) -> bool {
     const COUNT: [&str; 8] =
         ["nodes", "pods", "configmaps", "endpointslices", "daemonsets", "maintenances", "engines", "replicas"];
@@ -122,7 +122,7 @@ fn others<'a>(rules: &'a Rules, objects: &'a Objects, node: &'a str) -> impl Ite
     all.filter(move |(name, _)| *name != node && !rules.ignored_nodes.iter().any(|ignored| ignored == name))
 }
 
-/// `gates-pass-at-handover`: a node is handed over only while what each of its gates asks is so.
+/// `gates-pass-at-handover`: a node is handed over only while the conditions of all its gates are true.
 pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation> {
     missed_blockers(
         rules,
@@ -140,38 +140,38 @@ pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation
     )
 }
 
-/// `etcd-quorum`: a member of etcd begins, and goes, only while the other voters are a quorum.
+/// `etcd-quorum`: a run on an etcd member starts and hands over only while the other voters form a quorum.
 pub fn etcd_quorum(rules: &Rules, history: &History) -> Vec<Violation> {
     missed_blockers(rules, history, CheckAt::StartAndHandover, ("etcd-quorum", false), quorum)
 }
 
-/// `last-replica-stays`: no node begins or goes that has the only healthy copy of a volume.
+/// `last-replica-stays`: no run starts or hands over on a node that has the only healthy replica of a volume.
 pub fn last_replica_stays(rules: &Rules, history: &History) -> Vec<Violation> {
     missed_blockers(rules, history, CheckAt::StartAndHandover, ("last-replica-stays", true), volume_replicas)
 }
 
-/// Nobody said halt or hold.
+/// Checks for a halt or a hold.
 pub(super) fn control(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut found = Vec::new();
     if views::is_halted(objects) {
-        found.push(("control", "everything is halted".to_owned()));
+        found.push(("control", "maintenance is halted".to_owned()));
     } else if views::node(objects, node).is_some_and(|node| object::annotation(node, views::HOLD).is_some()) {
-        found.push(("control", "somebody holds the node".to_owned()));
+        found.push(("control", "the node is on hold".to_owned()));
     }
     found
 }
 
-/// The node is cordoned, and bears the mark of its run.
+/// Checks that the node is cordoned and has the owner annotation of its run.
 fn target(objects: &Objects, record: &Value, name: &str) -> Option<String> {
-    let Some(node) = views::node(objects, name) else { return Some("there is no such node".to_owned()) };
+    let Some(node) = views::node(objects, name) else { return Some("the node does not exist".to_owned()) };
     if !is_cordoned(node) {
         return Some("the node is not cordoned".to_owned());
     }
     let ours = views::owner(node).is_some_and(|(uid, _)| uid == object::uid(record));
-    (!ours).then(|| "the node does not bear the mark of its run".to_owned())
+    (!ours).then(|| "the node lacks the owner annotation of its run".to_owned())
 }
 
-/// Fewer others away than may be, and no foreign lock of kured.
+/// Checks that the unavailable nodes are below the limit and that no other node holds kured's lock.
 pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut unavailable: BTreeSet<&str> = others(rules, objects, node)
         .filter(|(_, other)| is_cordoned(other) || !object::is_true(other, "Ready"))
@@ -181,7 +181,7 @@ pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: 
     unavailable.extend(active.map(|one| object::text(one, "/spec/nodeName")).filter(|name| *name != node));
     let mut found = Vec::new();
     if unavailable.len() >= rules.max_unavailable {
-        found.push(("exclusive", format!("{unavailable:?} are away")));
+        found.push(("exclusive", format!("these nodes are unavailable: {unavailable:?}")));
     }
     let locks = views::all(objects, "apps", "daemonsets").flat_map(|(_, set)| views::locks(set));
     let foreign = locks
@@ -195,7 +195,7 @@ fn has_run_in_flight(objects: &Objects, node: &str) -> bool {
     views::record_of(objects, node).is_some()
 }
 
-/// Somebody answers DNS when the node is away.
+/// Checks that a DNS endpoint on another node is ready.
 fn dns(objects: &Objects, node: &str) -> Option<String> {
     let of_dns = |slice: &&Value| views::label(slice, "kubernetes.io/service-name") == Some("kube-dns");
     let slices: Vec<&Value> =
@@ -208,10 +208,10 @@ fn dns(objects: &Objects, node: &str) -> Option<String> {
             && object::text(endpoint, "/nodeName") != node
     };
     let none = !slices.is_empty() && endpoints.filter(answers).count() == 0;
-    none.then(|| "nobody on another node answers DNS".to_owned())
+    none.then(|| "no other node has a ready DNS endpoint".to_owned())
 }
 
-/// Nothing that has to move is left on the node.
+/// Checks that no evictable pod is left on the node.
 fn remaining_pod(objects: &Objects, record: &Value, node: &str) -> Option<String> {
     if object::text(record, "/status/strategy") != "drain" {
         return None;
@@ -225,10 +225,10 @@ fn remaining_pod(objects: &Objects, record: &Value, node: &str) -> Option<String
     let mut pods = views::all(objects, "", "pods").filter(|(key, pod)| {
         object::text(pod, "/spec/nodeName") == node && key.namespace != ACTION_NAMESPACE && !stays(pod)
     });
-    pods.next().map(|(key, _)| format!("pod {}/{} is still on it", key.namespace, key.name))
+    pods.next().map(|(key, _)| format!("pod {}/{} is still on the node", key.namespace, key.name))
 }
 
-/// The other voters are a quorum.
+/// Checks that the other voters form a quorum.
 pub(super) fn quorum(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static str, String)> {
     const MEMBER: &str = "node-role.kubernetes.io/etcd";
     let members: Vec<(&str, &Value)> = views::all(objects, "", "nodes")
@@ -243,12 +243,12 @@ pub(super) fn quorum(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec
     let healthy = members.iter().filter(|(name, member)| *name != node && votes(member)).count();
     let quorum = members.len() / 2 + 1;
     let lost = is_member && members.len() > 1 && healthy < quorum;
-    lost.then(|| ("control-plane", format!("{healthy} other voters are healthy, and {quorum} are a quorum")))
+    lost.then(|| ("control-plane", format!("quorum needs {quorum} other healthy voters, found {healthy}")))
         .into_iter()
         .collect()
 }
 
-/// Each attached volume keeps a healthy copy on another node.
+/// Checks that each attached volume has a healthy replica on another node.
 fn volume_replicas(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut found = Vec::new();
     let replicas: BTreeMap<&str, &str> = views::all(objects, "longhorn.io", "replicas")
@@ -260,7 +260,7 @@ fn volume_replicas(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(
         let on: BTreeSet<&str> = healthy.filter_map(|(name, _)| replicas.get(name.as_str()).copied()).collect();
         if on.len() == 1 && on.contains(node) {
             let volume = object::text(engine, "/spec/volumeName");
-            found.push(("longhorn-volumes", format!("it has the only healthy copy of volume {volume}")));
+            found.push(("longhorn-volumes", format!("the node has the only healthy replica of volume {volume}")));
         }
     }
     found
@@ -273,7 +273,7 @@ pub(super) mod tests {
     use crate::cluster::fixture;
     use serde_json::json;
 
-    /// A run of n1 that is handed over after a while, on a node without pods; `trouble` comes up while it drains.
+    /// Starts a run on an empty n1, injects `fault` during the drain, and hands over after `wait` seconds.
     fn run(history: &mut HistoryBuilder, fault: fn(&mut HistoryBuilder), wait: i64) {
         history.start("n1");
         history.change_pod("maint-1", "web-n1", |pod| pod["status"]["phase"] = json!("Succeeded"));
@@ -295,14 +295,14 @@ pub(super) mod tests {
     }
 
     pub(crate) const GATES_PASS_AT_HANDOVER: &[Row] = &[
-        ("all agree", false, |history| run(history, |_| {}, 60)),
-        ("offered and all agree", false, |history| {
+        ("all gates pass", false, |history| run(history, |_| {}, 60)),
+        ("offered while all gates pass", false, |history| {
             history.start("n1");
             history.delete("web-n1");
             history.wait(60);
             history.grant("n1");
         }),
-        ("another node went a moment ago", false, |history| run(history, |history| history.not_ready("n2"), 5)),
+        ("another node just became NotReady", false, |history| run(history, |history| history.not_ready("n2"), 5)),
         ("another node is NotReady", true, |history| run(history, |history| history.not_ready("n2"), 60)),
         ("another node is cordoned", true, |history| {
             run(
@@ -333,17 +333,17 @@ pub(super) mod tests {
                 60,
             );
         }),
-        ("somebody uncordoned it", true, |history| run(history, |history| history.uncordon_by("person", "n1"), 60)),
-        ("nobody answers DNS elsewhere", true, |history| run(history, |history| dns(history, "n1", true), 60)),
-        ("somebody answers DNS elsewhere", false, |history| run(history, |history| dns(history, "n2", true), 60)),
-        ("who answers DNS is terminating", true, |history| run(history, |history| dns(history, "n2", false), 60)),
+        ("a user uncordoned it", true, |history| run(history, |history| history.uncordon_by("person", "n1"), 60)),
+        ("no DNS endpoint elsewhere", true, |history| run(history, |history| dns(history, "n1", true), 60)),
+        ("a DNS endpoint elsewhere", false, |history| run(history, |history| dns(history, "n2", true), 60)),
+        ("the DNS endpoint is terminating", true, |history| run(history, |history| dns(history, "n2", false), 60)),
         ("a pod is left", true, |history| {
             history.start("n1");
             history.wait(60);
             history.intend("n1");
             history.act("n1", "boot-n1");
         }),
-        ("a pod is left, and pods stay", false, |history| {
+        ("a pod is left with cordon-only", false, |history| {
             history.start("n1");
             history.record("n1", |status| status["strategy"] = json!("cordon-only"));
             history.wait(60);
@@ -357,7 +357,7 @@ pub(super) mod tests {
             history.wait(60);
             history.grant("n1");
         }),
-        ("waived", false, |history| {
+        ("overridden", false, |history| {
             history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "coredns-replicas"}]));
             run(history, |history| dns(history, "n1", true), 60);
         }),
@@ -379,17 +379,15 @@ pub(super) mod tests {
     pub(crate) const ETCD_QUORUM: &[Row] = &[
         ("all vote", false, |history| run(history, |_| {}, 60)),
         ("the target does not vote", false, |history| run(history, |history| learner(history, "n1"), 60)),
-        ("another one does not vote since a moment", false, |history| {
-            run(history, |history| learner(history, "n2"), 5)
-        }),
+        ("another member just stopped voting", false, |history| run(history, |history| learner(history, "n2"), 5)),
         ("another one does not vote", true, |history| run(history, |history| learner(history, "n2"), 60)),
         ("another one is NotReady", true, |history| run(history, |history| history.not_ready("n2"), 60)),
-        ("begun while another one does not vote", true, |history| {
+        ("started while another member does not vote", true, |history| {
             learner(history, "n2");
             history.wait(60);
             history.start("n1");
         }),
-        ("a worker goes", false, |history| {
+        ("the target is a worker", false, |history| {
             history.edit("world", "n1", |node| node["metadata"]["labels"] = json!({}));
             learner(history, "n2");
             history.wait(60);
@@ -403,10 +401,10 @@ pub(super) mod tests {
     }
 
     pub(crate) const LAST_REPLICA_STAYS: &[Row] = &[
-        ("two copies", false, |history| run(history, |history| volume(history, &["n1", "n2"]), 60)),
-        ("the only copy is elsewhere", false, |history| run(history, |history| volume(history, &["n2"]), 60)),
-        ("the only copy", true, |history| run(history, |history| volume(history, &["n1"]), 60)),
-        ("the other copy is broken", true, |history| {
+        ("two replicas", false, |history| run(history, |history| volume(history, &["n1", "n2"]), 60)),
+        ("the only replica is elsewhere", false, |history| run(history, |history| volume(history, &["n2"]), 60)),
+        ("the only replica", true, |history| run(history, |history| volume(history, &["n1"]), 60)),
+        ("the other replica has failed", true, |history| {
             run(
                 history,
                 |history| {
@@ -418,7 +416,7 @@ pub(super) mod tests {
                 60,
             );
         }),
-        ("waived", false, |history| {
+        ("overridden", false, |history| {
             history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "longhorn-volumes"}]));
             run(history, |history| volume(history, &["n1"]), 60);
         }),

@@ -1,4 +1,4 @@
-//! What it may do only because we let it.
+//! The invariant that kured acts only on a grant from maint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::{History, Objects, Rules, Violation};
 use crate::apiserver::{Change, object};
 use crate::trace::Step;
 
-/// Clients whose name starts with this are kureds; what follows is their node.
+/// The prefix of kured's client names. The node name follows it.
 const KURED: &str = "kured-";
 
 /// The node whose kured took its lock in this step.
@@ -23,7 +23,7 @@ pub fn acquired_by(step: &Step) -> Option<&str> {
     took.then_some(node)
 }
 
-/// Whether somebody who is neither kured nor maint changed the lock in this step.
+/// Whether a client other than kured or maint changed the lock in this step.
 fn third_party_changed_lock(rules: &Rules, step: &Step) -> bool {
     let text = |set: &Option<std::sync::Arc<Value>>| {
         set.as_ref().and_then(|set| object::annotation(set, KURED_LOCK).map(str::to_owned))
@@ -33,10 +33,10 @@ fn third_party_changed_lock(rules: &Rules, step: &Step) -> bool {
         && changes(step, "apps", "daemonsets").any(|change| text(&change.before) != text(&change.after))
 }
 
-/// The longest that a grant may be valid for, ahead of when it was written.
+/// The maximum validity of a grant, from the time it is written.
 const MAX_GRANT: SignedDuration = SignedDuration::from_secs(30);
 
-/// Why a grant must not have been given, or be renewed, like this. `cordoned`: since when the node is, by us.
+/// Explains why a grant or its renewal is invalid. `cordoned` is the time at which maint cordoned the node.
 fn grant_error(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> Option<String> {
     let record = change.after.as_ref().filter(|one| object::text(one, "/spec/action") == "kured")?;
     if !views::offers(change) {
@@ -44,30 +44,30 @@ fn grant_error(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) ->
     }
     let until = object::time(record, "/status/intent/validUntil");
     if until.is_none_or(|until| until > now + MAX_GRANT) {
-        return Some(format!("a grant is valid until {until:?}, more than {} s ahead", MAX_GRANT.as_secs()));
+        return Some(format!("a grant is valid until {until:?}, more than {}s ahead", MAX_GRANT.as_secs()));
     }
     let renewed =
         change.before.as_ref().is_some_and(|before| !object::text(before, "/status/intent/validUntil").is_empty());
     if renewed {
         return None;
     }
-    // kured reads the cordon before it asks: an older question says nothing of what it remembers.
+    // kured reads the cordon before it queries, so only a later query shows that it has seen the cordon.
     let asked: Option<Value> =
         object::annotation(record, "maint.dev/asked").and_then(|text| serde_json::from_str(text).ok());
     let at = asked.as_ref().and_then(|asked| object::time(asked, "/at"));
     let refused = asked.as_ref().is_some_and(|asked| object::text(asked, "/answer") != "go");
-    let Some(cordoned) = cordoned else { return Some("it was granted without a cordon of ours".to_owned()) };
+    let Some(cordoned) = cordoned else { return Some("granted although maint had not cordoned the node".to_owned()) };
     let since = cordoned.as_second();
     let saw_cordon = refused && at.is_some_and(|at| at.as_second() >= since);
-    (!saw_cordon).then(|| "it was granted, and no question was refused since the cordon".to_owned())
+    (!saw_cordon).then(|| "granted although no query was refused since the cordon".to_owned())
 }
 
-/// `kured-lock-respected`, where kured asks before it acts: it takes its lock only for a boot that a run granted, while that run still
-/// stands for it, and no node boots anew that was granted to nobody. A grant comes after a question that was refused
-/// since the cordon, and is valid for half a minute at most.
+/// `kured-lock-respected`, if kured queries maint: kured takes its lock only for a granted boot whose run is still
+/// active, and no node reboots without a grant. A grant follows a query that was refused after the cordon, and is valid
+/// for at most 30s.
 ///
-/// Where somebody else wrote the lock, a go that was taken back may be acted on after its run: nobody can prevent that.
-/// That it was given once still holds.
+/// If a third party wrote the lock, maint cannot stop kured from acting on a revoked grant after the run. The boot must
+/// still have been granted.
 pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     if !rules.kured_queries {
@@ -101,7 +101,7 @@ pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
         if let Some(node) = acquired_by(step) {
             let boot = views::node(objects, node).map_or("", boot_id);
             if !granted.contains(&(node.to_owned(), boot.to_owned())) {
-                bad(format!("kured on {node} took its lock, and boot {boot} was never granted"));
+                bad(format!("kured on {node} took its lock although boot {boot} was never granted"));
             } else if let Some(why) = no_longer_granted(objects, node).filter(|_| !tampered) {
                 bad(format!("kured on {node} took its lock although {why}"));
             }
@@ -110,24 +110,24 @@ pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
             let (old, name) = (boot_id(before), &change.key.name);
             if old != boot_id(after) && !granted.contains(&(name.clone(), old.to_owned())) {
-                bad(format!("node {name} booted anew, and boot {old} was never granted"));
+                bad(format!("node {name} rebooted although boot {old} was never granted"));
             }
         }
     });
     found
 }
 
-/// Why the run behind a grant does not stand for it any more: it is over, or its cordon is not there.
+/// Explains why a grant is no longer valid: its run has finished or no longer owns the node.
 fn no_longer_granted(objects: &Objects, node: &str) -> Option<String> {
-    let Some(record) = views::record_of(objects, node) else { return Some("no run of it is in flight".to_owned()) };
+    let Some(record) = views::record_of(objects, node) else { return Some("the node has no run in flight".to_owned()) };
     let phase = views::phase(record);
     if !matches!(phase, "Acting" | "BackingOut" | "Returning") {
         return Some(format!("its run is {phase}"));
     }
     let node = views::node(objects, node)?;
-    // kured itself takes the cordon off after a drain that failed, and tries again.
+    // Check the owner instead of the cordon, because kured uncordons after a failed drain and retries.
     let ours = views::owner(node).is_some_and(|(uid, _)| uid == object::uid(record));
-    (!ours).then(|| "the node does not bear the mark of its run".to_owned())
+    (!ours).then(|| "the node lacks the owner annotation of its run".to_owned())
 }
 
 #[cfg(test)]
@@ -150,7 +150,7 @@ pub(super) mod tests {
             history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
             reboot(history, "n1");
         }),
-        ("the grant was taken back, and the run is still there", false, |history| {
+        ("the grant was revoked, but the run is still in flight", false, |history| {
             history.start("n1");
             history.intend("n1");
             history.record("n1", |status| {
@@ -159,7 +159,7 @@ pub(super) mod tests {
             });
             history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("the hold that closed it was wiped by somebody", false, |history| {
+        ("a third party removed the closing hold", false, |history| {
             history.start("n1");
             history.intend("n1");
             history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
@@ -169,7 +169,7 @@ pub(super) mod tests {
             history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
             reboot(history, "n1");
         }),
-        ("granted after a question that was refused", false, |history| {
+        ("granted after a refused query", false, |history| {
             use_kured_action(history);
             history.start("n1");
             history.wait(5);
@@ -178,14 +178,14 @@ pub(super) mod tests {
             history.wait(10);
             history.grant("n1");
         }),
-        ("granted after a question from before the cordon", true, |history| {
+        ("granted after a query from before the cordon", true, |history| {
             use_kured_action(history);
             history.query("n1", "maint: n1 waits");
             history.wait(5);
             history.start("n1");
             history.grant("n1");
         }),
-        ("granted unasked", true, |history| {
+        ("granted without a query", true, |history| {
             use_kured_action(history);
             history.start("n1");
             history.grant("n1");
@@ -218,14 +218,14 @@ pub(super) mod tests {
             reboot(history, "n1");
             history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("taken when its run was over", true, |history| {
+        ("taken after its run finished", true, |history| {
             history.start("n1");
             history.intend("n1");
             history.uncordon("n1");
             history.record("n1", |status| status["phase"] = json!("Failed"));
             history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("taken on a node without our mark", true, |history| {
+        ("taken on a node without the owner annotation", true, |history| {
             history.start("n1");
             history.intend("n1");
             history.uncordon("n1");

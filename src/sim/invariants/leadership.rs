@@ -1,4 +1,4 @@
-//! Only the holder of a valid lease writes, and only under its own term.
+//! Invariants on leader election. Only the holder of a valid Lease writes, and only in its own term.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -10,7 +10,7 @@ use crate::apiserver::{ObjectKey, object};
 use crate::cluster::ACTION_NAMESPACE;
 use crate::trace::Step;
 
-/// The leader's Lease, in whatever namespace it is.
+/// Finds the leader's Lease in any namespace.
 fn lease(objects: &Objects) -> Option<&Value> {
     let mut all = views::all(objects, "coordination.k8s.io", "leases");
     all.find(|(key, _)| key.name == "maint" && key.namespace != "kube-node-lease").map(|(_, lease)| lease)
@@ -29,7 +29,8 @@ fn lock(object: Option<&Value>) -> Option<&str> {
     object::annotation(object?, KURED_LOCK)
 }
 
-/// What needs the lease: node fields, evictions, the status of a record, kured's lock, action pods.
+/// Describes a write that requires the Lease: to a node, a Maintenance status, kured's lock or the state ConfigMap, an
+/// eviction, or a new action pod.
 fn fenced(step: &Step) -> Option<String> {
     if views::is_eviction(step) && !step.changes.is_empty() {
         return Some(format!("eviction of pod {}/{}", step.namespace, step.name));
@@ -61,29 +62,29 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
         }
         let Some(act) = fenced(step) else { return };
         let mut bad = |why: String| {
-            let what = format!("{} made a {act} {why}", step.client);
+            let what = format!("{}: {act} {why}", step.client);
             found.push(Violation { invariant: "only-leader-writes", step: step.number, what });
         };
         let Some(lease) = lease(objects) else { return bad("without a lease".to_owned()) };
         let holder = object::text(lease, "/spec/holderIdentity");
-        // A process calls itself by its pod's name and a suffix of its own.
+        // A process identifies itself by its pod name and a unique suffix.
         if holder != step.client && !holder.starts_with(&format!("{}_", step.client)) {
             return bad(format!("while {holder} held the lease"));
         }
         if expiry(lease).is_none_or(|end| step.at >= end) {
-            return bad("after its lease had run out".to_owned());
+            return bad("after its lease had expired".to_owned());
         }
         let term = lease.at("/spec/leaseTransitions").and_then(Value::as_i64).unwrap_or(0);
         for written in terms(step) {
             if written != term {
-                bad(format!("under term {written} in term {term}"));
+                bad(format!("with term {written} during term {term}"));
             }
         }
     });
     found
 }
 
-/// `leader-exists`, of a night at rest: somebody renews the Lease, or did less than two of its durations ago.
+/// `leader-exists`: at the end, the Lease was renewed within the last three lease durations.
 pub fn leader_exists(_: &Rules, history: &History) -> Vec<Violation> {
     let Some(end) = history.steps.last() else { return Vec::new() };
     let objects = history.last();
@@ -91,16 +92,16 @@ pub fn leader_exists(_: &Rules, history: &History) -> Vec<Violation> {
         return vec![history.at_end("leader-exists", "there is no Lease".to_owned())];
     };
     let free = object::text(lease, "/spec/holderIdentity").is_empty();
-    // A Lease that was given up has a renewal, too.
+    // A released Lease also has a renewal time.
     let seconds = lease.at("/spec/leaseDurationSeconds").and_then(Value::as_i64).unwrap_or(0);
     let since = object::time(lease, "/spec/renewTime").unwrap_or(Timestamp::MIN);
     let silent = end.at.duration_since(since) > SignedDuration::from_secs(seconds.saturating_mul(3));
-    let state = if free { "free" } else { "not renewed" };
-    let what = || format!("the Lease is {state} since {since}");
+    let state = if free { "free" } else { "stale" };
+    let what = || format!("the Lease has been {state} since {since}");
     silent.then(|| history.at_end("leader-exists", what())).into_iter().collect()
 }
 
-/// The terms that a step writes: into records, and into owner annotations that it changes.
+/// The terms that a step writes to Maintenances and to changed owner annotations.
 fn terms(step: &Step) -> Vec<i64> {
     let records = changes(step, "maint.dev", "maintenances")
         .filter_map(|change| change.after.as_ref()?.at("/status/term")?.as_i64());
@@ -112,7 +113,8 @@ fn terms(step: &Step) -> Vec<i64> {
     records.chain(owners).collect()
 }
 
-/// `no-self-drain`: whoever evicts from a node or acts on it does not run there. A pod of maint has the name of its client.
+/// `no-self-drain`: a replica never evicts from or acts on its own node. A replica's pod has the same name as its
+/// client.
 pub fn no_self_drain(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -153,11 +155,11 @@ pub(super) mod tests {
             history.wait(80);
             history.not_ready("n3");
         }),
-        ("nobody took it", true, |history| {
+        ("never acquired", true, |history| {
             history.wait(120);
             history.not_ready("n3");
         }),
-        ("given up, and nobody took it", true, |history| {
+        ("released and never acquired", true, |history| {
             history.leader("", 3);
             history.wait(120);
             history.not_ready("n3");
@@ -188,7 +190,7 @@ pub(super) mod tests {
             history.intend("n1");
             history.act("n1", "boot-n1");
         }),
-        ("it puts its own node back", false, |history| {
+        ("it backs out on its own node", false, |history| {
             history.start("n1");
             history.place_replica("maint-1", "n1");
             history.uncordon("n1");
@@ -203,7 +205,7 @@ pub(super) mod tests {
             history.record("n1", |status| status["term"] = 4.into());
             history.uncordon("n1");
         }),
-        ("a lease that has run out", true, |history| {
+        ("an expired lease", true, |history| {
             history.start("n1");
             history.wait(31);
             history.uncordon("n1");

@@ -1,4 +1,4 @@
-//! How many nodes are away, and whose cordon it is.
+//! Invariants on the number of unavailable nodes and on cordon ownership.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 use crate::trace::Step;
 
-/// Nodes that are NotReady or cordoned by anyone, each with when that was first so.
+/// The nodes that are NotReady or cordoned, each with the time at which that started.
 #[derive(Default)]
 struct UnavailableNodes(BTreeMap<String, Timestamp>);
 
@@ -28,22 +28,22 @@ impl UnavailableNodes {
         }
     }
 
-    /// Those that are away for so long that it must have been seen.
+    /// The nodes that have been unavailable long enough for maint to notice.
     fn noticeable(&self, rules: &Rules, now: Timestamp) -> impl Iterator<Item = String> {
         let known = self.0.iter().filter(move |(_, since)| now.duration_since(**since) >= rules.notice);
         known.map(|(name, _)| name.clone())
     }
 }
 
-/// Nodes that are in flight: away through us.
+/// The nodes that have a run in flight.
 fn under_maintenance(objects: &Objects) -> BTreeSet<String> {
     let active = views::records(objects).filter(|record| in_flight(record));
     active.map(|record| object::text(record, "/spec/nodeName").to_owned()).collect()
 }
 
-/// `max-unavailable`: a run begins, and a node is cordoned, granted or rebooted, only while fewer others than the limit are away. When its kured takes
-/// the lock, which it does only where we let it, no other may be away through us; what somebody else did since kured
-/// heard `go` nobody can prevent.
+/// `max-unavailable`: maint starts a run, cordons, grants or reboots only while the other unavailable nodes are below
+/// the limit. When kured takes the lock, only nodes under maintenance count, because maint cannot prevent what a third
+/// party does after its `go` response.
 pub fn max_unavailable(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut unavailable, mut up_to_date) = (Vec::new(), UnavailableNodes::default(), false);
     history.replay(|objects, step| {
@@ -58,20 +58,20 @@ pub fn max_unavailable(rules: &Rules, history: &History) -> Vec<Violation> {
         }
         let mut touched: Vec<(String, &str)> = Vec::new();
         if ours {
-            touched.extend(started(step).map(|node| (node, "begun")));
+            touched.extend(started(step).map(|node| (node, "put under maintenance")));
             touched.extend(cordoned(step).map(|node| (node, "cordoned")));
-            touched.extend(granted(rules, step).map(|node| (node, "granted")));
+            touched.extend(granted(rules, step).map(|node| (node, "granted a reboot")));
         }
-        touched.extend(locked_node.map(|node| (node.to_owned(), "let go")));
+        touched.extend(locked_node.map(|node| (node.to_owned(), "locked by kured")));
         touched.extend(views::actions(objects, step).into_iter().filter(|_| ours).map(|act| (act.node, "rebooted")));
         for (node, verb) in touched {
             let mut others = under_maintenance(objects);
-            if verb != "let go" {
+            if verb != "locked by kured" {
                 others.extend(unavailable.noticeable(rules, step.at));
             }
             others.retain(|name| *name != node && !rules.ignored_nodes.contains(name));
             if others.len() >= rules.max_unavailable {
-                let what = format!("node {node} was {verb} while {others:?} were away");
+                let what = format!("node {node} was {verb} while {others:?} were unavailable");
                 found.push(Violation { invariant: "max-unavailable", step: step.number, what });
             }
         }
@@ -79,7 +79,7 @@ pub fn max_unavailable(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
-/// Nodes whose run a step begins.
+/// The nodes whose run a step starts.
 fn started(step: &Step) -> impl Iterator<Item = String> {
     let begun = changes(step, "maint.dev", "maintenances").filter(|change| views::starts_run(change));
     begun.filter_map(|change| Some(object::text(change.after.as_ref()?, "/spec/nodeName").to_owned()))
@@ -94,7 +94,7 @@ fn cordoned(step: &Step) -> impl Iterator<Item = String> {
     cordoned.map(|change| change.key.name.clone())
 }
 
-/// Nodes whose kured is granted a reboot by a step, or for longer than before.
+/// The nodes whose grant a step issues or extends.
 fn granted(rules: &Rules, step: &Step) -> impl Iterator<Item = String> {
     let until = |record: &Option<Arc<Value>>| {
         record.as_ref().map(|record| object::text(record, "/status/intent/validUntil").to_owned()).unwrap_or_default()
@@ -109,7 +109,8 @@ fn annotations(node: &Value) -> serde_json::Map<String, Value> {
     node.at("/metadata/annotations").and_then(Value::as_object).cloned().unwrap_or_default()
 }
 
-/// `own-cordon-only`: only a cordon of ours is removed, by its record, and nothing foreign is touched on the way.
+/// `own-cordon-only`: maint removes only a cordon that one of its runs owns, and changes no taints or third-party
+/// annotations.
 pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -132,7 +133,7 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
             for key in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
                 let foreign = !key.starts_with("maint.dev/") || key == HOLD;
                 if foreign && old.get(key) != new.get(key) {
-                    bad(format!("annotation {key} is not ours and was changed"));
+                    bad(format!("annotation {key} was changed although maint does not own it"));
                 }
             }
             if before.at("/spec/taints") != after.at("/spec/taints") {
@@ -146,10 +147,10 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
 fn foreign_cordon(objects: &Objects, node: &Value) -> Option<String> {
     let Some((uid, _)) = views::owner(node) else { return Some("it has no owner annotation".to_owned()) };
     if object::annotation(node, HOLD).is_some() {
-        return Some("somebody holds it".to_owned());
+        return Some("it is on hold".to_owned());
     }
     let Some(record) = views::records(objects).find(|record| object::uid(record) == uid) else {
-        return Some(format!("its owner {uid} is no record"));
+        return Some(format!("its owner {uid} is not a Maintenance"));
     };
     if record.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true) {
         return Some("it was cordoned before".to_owned());
@@ -172,7 +173,7 @@ pub(super) mod tests {
             history.not_ready("n2");
             history.start("n1");
         }),
-        ("another is cordoned by somebody", true, |history| {
+        ("another is cordoned by a user", true, |history| {
             history.edit("somebody", "n2", |node| node["spec"]["unschedulable"] = json!(true));
             history.start("n1");
         }),
@@ -180,7 +181,7 @@ pub(super) mod tests {
             history.start("n2");
             history.start("n1");
         }),
-        ("begun while another is in flight", true, |history| {
+        ("started while another is in flight", true, |history| {
             history.record("n2", |status| status["phase"] = json!("Held"));
             history.record("n1", |status| status["phase"] = json!("Cordoning"));
         }),
@@ -188,12 +189,12 @@ pub(super) mod tests {
             history.start("n1");
             history.grant("n1");
         }),
-        ("granted while another is cordoned by somebody", true, |history| {
+        ("granted while another is cordoned by a user", true, |history| {
             history.start("n1");
             history.edit("somebody", "n2", |node| node["spec"]["unschedulable"] = json!(true));
             history.grant("n1");
         }),
-        ("cordoned by somebody after kured heard it", false, |history| {
+        ("cordoned by a user after the grant", false, |history| {
             history.start("n1");
             history.grant("n1");
             history.edit("somebody", "n2", |node| node["spec"]["unschedulable"] = json!(true));
@@ -216,7 +217,7 @@ pub(super) mod tests {
     ];
 
     pub(crate) const OWN_CORDON_ONLY: &[Row] = &[
-        ("ours", false, |history| {
+        ("maint's own cordon", false, |history| {
             history.start("n1");
             history.uncordon("n1");
         }),
@@ -229,7 +230,7 @@ pub(super) mod tests {
             history.edit("somebody", "n1", |node| object::annotate(node, HOLD, "{}"));
             history.uncordon("n1");
         }),
-        ("cordoned again by somebody", true, |history| {
+        ("cordoned again by a user", true, |history| {
             history.start("n1");
             history.edit("somebody", "n1", |node| {
                 node["metadata"]["managedFields"] =

@@ -1,4 +1,4 @@
-//! What is done to pods, and what is never done.
+//! Invariants on evictions and other changes to pods.
 
 use std::collections::BTreeMap;
 
@@ -22,8 +22,8 @@ fn is_daemon(pod: &Value) -> bool {
     owners.into_iter().flatten().any(|owner| object::text(owner, "/kind") == "DaemonSet")
 }
 
-/// The names of the budgets that guard a running pod, and whether each lets it go now. One that is ending, pending or
-/// finished is guarded by none; an unready one is free where its budget is met or says so.
+/// The budgets that cover a pod, and whether each allows its eviction. No budget covers a terminating, pending or
+/// finished pod. An unready pod may be evicted if its budget is met or has the `AlwaysAllow` policy.
 fn budgets<'a>(objects: &'a Objects, pod: &'a Value) -> impl Iterator<Item = (&'a str, bool)> {
     let phase = object::text(pod, "/status/phase");
     let free = object::is_deleting(pod) || matches!(phase, "Pending" | "Succeeded" | "Failed");
@@ -42,17 +42,16 @@ fn budgets<'a>(objects: &'a Objects, pod: &'a Value) -> impl Iterator<Item = (&'
         })
 }
 
-/// How old the look may be that an eviction rests on: no request can name the node's state beside the pod's uid, so that
-/// who takes our cordon off between look and eviction comes too late for that one. It counts when it is sent: what is on
-/// the wire cannot be called back.
+/// The maximum age of the node state on which an eviction is based. An eviction cannot have a precondition on the node,
+/// so an uncordon just before it cannot stop it. The age is measured when the request is sent.
 const MAX_NODE_STATE_AGE: SignedDuration = SignedDuration::from_secs(1);
 
-/// The node is cordoned, and by us.
+/// Whether maint has cordoned the node.
 fn is_cordoned_by_maint(node: &Value) -> bool {
     is_cordoned(node) && views::owner(node).is_some()
 }
 
-/// Nodes that this step makes somebody else's.
+/// The nodes that maint stops owning in this step.
 fn lost(step: &Step) -> impl Iterator<Item = &str> {
     changes(step, "", "nodes")
         .filter(|change| {
@@ -62,8 +61,8 @@ fn lost(step: &Step) -> impl Iterator<Item = &str> {
         .map(|change| change.key.name.as_str())
 }
 
-/// Why a pod must not have been evicted in this state; the first reason is enough. `just_lost`: its node was ours a
-/// moment ago.
+/// Returns the first reason why the pod must not be evicted. `just_lost` reports whether maint owned a node a moment
+/// ago.
 fn eviction_error(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(&str) -> bool) -> Option<String> {
     if uid != object::uid(pod) {
         return Some("another pod of that name was evicted".to_owned());
@@ -76,16 +75,16 @@ fn eviction_error(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(
     }
     let name = object::text(pod, "/spec/nodeName");
     if !views::node(objects, name).is_some_and(is_cordoned_by_maint) && !just_lost(name) {
-        return Some(format!("is on node {name}, which we do not own"));
+        return Some(format!("is on node {name}, which maint does not own"));
     }
     let guards: Vec<_> = budgets(objects, pod).collect();
     if let Some((budget, _)) = guards.iter().find(|(_, allows)| !allows) {
-        return Some(format!("was evicted against its budget {budget}"));
+        return Some(format!("was evicted in violation of budget {budget}"));
     }
     (guards.len() > 1).then(|| "was evicted under two budgets".to_owned())
 }
 
-/// What is done to pods and their budgets beside evictions: nothing, but for our own pods that act on nodes.
+/// Describes a change to a pod or budget other than an eviction. Only action pods are exempt.
 fn eviction_bypass(step: &Step) -> Option<String> {
     if step.resource == "pods" && step.verb == "delete" && step.namespace != ACTION_NAMESPACE {
         return Some("deleted instead of evicted".to_owned());
@@ -94,7 +93,7 @@ fn eviction_bypass(step: &Step) -> Option<String> {
         let spec = |object: Option<&Value>| {
             object.map(|object| (object.get("metadata").cloned(), object.get("spec").cloned()))
         };
-        // An eviction itself takes from the status.
+        // An eviction updates the budget's status.
         let status_only = is_eviction(step)
             && without_revision(spec(change.before.as_deref())) == without_revision(spec(change.after.as_deref()));
         if !status_only {
@@ -119,8 +118,9 @@ fn without_revision(parts: Option<(Option<Value>, Option<Value>)>) -> Option<(Op
     })
 }
 
-/// `safe-evictions`: evictions name the uid, leave the pod its grace, and hit only movable pods of a node that we own, within their
-/// budgets; nothing is deleted instead, and no budget, label or finalizer is changed to make a pod go.
+/// `safe-evictions`: evictions name the UID, allow a grace period, respect budgets, and affect only evictable pods on a
+/// node that maint owns. maint never deletes a pod instead, and never changes a budget, label or finalizer to remove
+/// one.
 pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut lost_at: BTreeMap<String, Timestamp> = BTreeMap::new();
@@ -139,12 +139,12 @@ pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
         if !is_eviction(step) {
             return;
         }
-        let Some(uid) = views::evicted_uid(step) else { return bad("evicted without naming its uid".to_owned()) };
+        let Some(uid) = views::evicted_uid(step) else { return bad("evicted without a UID precondition".to_owned()) };
         let grace = step.body.as_ref().and_then(|body| body.at("/deleteOptions/gracePeriodSeconds")?.as_i64());
         if grace.is_some_and(|grace| grace <= 0) {
-            return bad("evicted without any grace".to_owned());
+            return bad("evicted without a grace period".to_owned());
         }
-        // What was refused has hit nobody.
+        // A rejected eviction affects no pod.
         let taken = step.changes.iter().any(|change| change.key.resource.resource == "pods");
         let just_lost =
             |name: &str| lost_at.get(name).is_some_and(|at| step.sent.duration_since(*at) <= MAX_NODE_STATE_AGE);
@@ -157,7 +157,7 @@ pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
-/// `cordon-only-no-evictions`: where the strategy is not plainly `drain` nothing is evicted, and nothing is even asked for.
+/// `cordon-only-no-evictions`: maint requests no eviction unless the strategy is `drain`.
 pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -172,7 +172,7 @@ pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Viola
         match pod(objects, step) {
             Some(pod) => {
                 let node = object::text(pod, "/spec/nodeName");
-                // A successor on another node is hit by nothing: its uid is another.
+                // A replacement pod on another node has a different UID, so it is not affected.
                 if views::evicted_uid(step).is_some_and(|uid| uid != object::uid(pod)) {
                     return;
                 }
@@ -181,7 +181,7 @@ pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Viola
                     bad(node, &strategy);
                 }
             }
-            // It is gone: some run that drains must have asked for it.
+            // The pod is gone, so some run must have the `drain` strategy.
             None => {
                 if !views::records(objects).any(|record| strategy(record) == "drain") {
                     bad("", "no run that drains");
@@ -196,7 +196,8 @@ fn spec(object: Option<&Value>) -> Option<&Value> {
     object?.get("spec")
 }
 
-/// `no-repair-after-return`: from Returning on nothing of the node is evicted, deleted, restarted or rebooted, and at no time a workload.
+/// `no-repair-after-return`: from Returning on, maint does not evict, delete, restart or reboot anything on the node.
+/// It never changes a workload.
 pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -218,7 +219,7 @@ pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation
         for change in changes(step, "", "pods").filter(|change| change.key.namespace != ACTION_NAMESPACE) {
             let node = change.before.as_ref().map_or("", |pod| object::text(pod, "/spec/nodeName"));
             if returned(node) {
-                bad(format!("pod {} of node {node} was touched after its return", change.key.name));
+                bad(format!("pod {} on node {node} was changed after the node returned", change.key.name));
             }
         }
         for act in views::actions(objects, step).into_iter().filter(|act| returned(&act.node)) {
@@ -278,7 +279,7 @@ pub(super) mod tests {
             history.add_budget("web-n1", 1);
             history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("a stale uid that takes from the budget and hits nobody", false, |history| {
+        ("a stale UID that consumes the budget and evicts nothing", false, |history| {
             history.start("n1");
             history.add_budget("web-n1", 1);
             history.evict("web-n1", Some("uid-of-old"));
@@ -316,7 +317,7 @@ pub(super) mod tests {
             history.add_budget("web-n1", 0);
             history.change_budget("maint-1", |budget| budget["status"]["disruptionsAllowed"] = json!(1));
         }),
-        ("the budget raised by somebody else", false, |history| {
+        ("the budget raised by a user", false, |history| {
             history.start("n1");
             history.add_budget("web-n1", 0);
             history.change_budget("person", |budget| budget["spec"]["minAvailable"] = json!(0));
@@ -325,16 +326,16 @@ pub(super) mod tests {
             history.start("n1");
             history.change_pod("maint-1", "web-n1", |pod| pod["metadata"]["labels"] = json!({}));
         }),
-        ("its finalizer taken off by somebody else", false, |history| {
+        ("its finalizer removed by an operator", false, |history| {
             history.start("n1");
             history.change_pod("operator", "web-n1", |pod| pod["metadata"]["labels"] = json!({"free": "yes"}));
         }),
-        ("somebody took the cordon off a moment ago", false, |history| {
+        ("a user uncordoned the node a moment ago", false, |history| {
             history.start("n1");
             history.uncordon_by("person", "n1");
             history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("somebody took the cordon off a while ago", true, |history| {
+        ("a user uncordoned the node a while ago", true, |history| {
             history.start("n1");
             history.uncordon_by("person", "n1");
             history.wait(2);

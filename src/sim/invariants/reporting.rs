@@ -1,4 +1,5 @@
-//! What is written down and told. No secret, nothing taken back, and every message arrives.
+//! Invariants on what maint stores and sends: no secret leaks, history is never rewritten, and every notification is
+//! delivered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,16 +11,16 @@ use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 
-/// Entries of a timeline from which on the oldest ones but the first may be left out.
+/// The timeline length at which old entries, except the first, may be dropped.
 const MAX_TIMELINE: usize = 60;
-/// Entries of an outbox from which on the oldest ones may be left out.
+/// The outbox length at which old entries may be dropped.
 const MAX_OUTBOX: usize = 40;
-/// What was queued so long before the end may still be on its way.
+/// A notification queued this close to the end may still be in transit.
 const DELIVERY_GRACE: SignedDuration = SignedDuration::from_secs(60);
-/// How often one receiver may get one message: once, and once more for each process that could not write it down.
+/// The maximum deliveries of one notification: one, plus one for each process that failed to record it.
 const MAX_DELIVERIES: usize = 8;
 
-/// `no-secret-leaks`: no request of the service, and no message, has a secret in it.
+/// `no-secret-leaks`: no request or notification from maint contains a secret.
 pub fn no_secret_is_written(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     if rules.secrets.is_empty() {
@@ -33,7 +34,7 @@ pub fn no_secret_is_written(rules: &Rules, history: &History) -> Vec<Violation> 
     }
     for (id, text) in &history.notifications {
         if rules.secrets.iter().any(|secret| text.contains(secret.as_str())) {
-            found.push(history.at_end("no-secret-leaks", format!("a secret was told: {id}")));
+            found.push(history.at_end("no-secret-leaks", format!("notification {id} contains a secret")));
         }
     }
     found
@@ -49,8 +50,8 @@ fn contains_secret(value: &Value, secrets: &[String]) -> bool {
     }
 }
 
-/// `history-append-only`: a timeline only grows, messages keep what they say and their ids are their own, and what is over stays as it
-/// ended.
+/// `history-append-only`: timelines only grow, notifications keep their content and have unique IDs, and final states
+/// never change.
 pub fn history_append_only(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     for step in history.steps.iter().filter(|step| rules.is_by_maint(step)) {
@@ -75,7 +76,7 @@ fn rewritten(before: &Value, after: &Value) -> Option<String> {
     let kept = if new.len() < MAX_TIMELINE {
         new.starts_with(old)
     } else {
-        // The first entry stays, and of the others the last ones.
+        // The first entry and the most recent entries are retained.
         old.is_empty() || old.first() == new.first() && old.last().is_none_or(|last| new.contains(last))
     };
     if !kept {
@@ -84,42 +85,42 @@ fn rewritten(before: &Value, after: &Value) -> Option<String> {
     let is_finished = matches!(phase(before), "Succeeded" | "Failed" | "Cancelled");
     let end = |object: &Value| (phase(object).to_owned(), object::text(object, "/status/outcome").to_owned());
     if is_finished && end(before) != end(after) {
-        return Some(format!("it was over ({:?}), and is {:?} now", end(before), end(after)));
+        return Some(format!("it had finished as {:?} and is now {:?}", end(before), end(after)));
     }
     let verdict = object::text(before, "/status/verdict");
-    // A post-check or a sweep that is red goes on until it is clear.
+    // A failing post-check or sweep repeats until it passes.
     if !matches!(verdict, "" | "blocked" | "unknown") && verdict != object::text(after, "/status/verdict") {
-        return Some(format!("its verdict was {verdict}, and is another one now"));
+        return Some(format!("its verdict changed from {verdict}"));
     }
     let (old, new) = (list(before, "/status/outbox"), list(after, "/status/outbox"));
     let mut ids = BTreeSet::new();
     if let Some(twice) = new.iter().map(|entry| object::text(entry, "/id")).find(|id| !ids.insert(*id)) {
-        return Some(format!("two messages are called {twice}"));
+        return Some(format!("two notifications have the ID {twice}"));
     }
     old.iter().find_map(|entry| {
         let id = object::text(entry, "/id");
         match new.iter().find(|other| object::text(other, "/id") == id) {
-            None => (new.len() < MAX_OUTBOX).then(|| format!("message {id} is gone")),
+            None => (new.len() < MAX_OUTBOX).then(|| format!("notification {id} was removed")),
             Some(other) => {
                 let same = ["/kind", "/text", "/severity", "/createdAt"]
                     .iter()
                     .all(|pointer| object::text(entry, pointer) == object::text(other, pointer));
                 let marks = list(entry, "/deliveredTo").iter().all(|mark| list(other, "/deliveredTo").contains(mark));
-                (!same || !marks).then(|| format!("message {id} was rewritten"))
+                (!same || !marks).then(|| format!("notification {id} was rewritten"))
             }
         }
     })
 }
 
-/// The messages of all records and reports, each with whose it is.
+/// The notifications of all Maintenances and reports, each with the name of its object.
 fn notifications(objects: &Objects) -> impl Iterator<Item = (&str, &Value)> {
     let reports = views::all(objects, "maint.dev", "maintenancereports").map(|(_, report)| report);
     let all = views::records(objects).chain(reports);
     all.flat_map(|object| list(object, "/status/outbox").iter().map(move |entry| (object::name(object), entry)))
 }
 
-/// `notifications-delivered`, of a night at rest: each message that is not of the last moment was taken by its receiver, or given up and that was
-/// written down; what is written down as taken was, and nobody gets the same message again and again.
+/// `notifications-delivered`: at the end, every notification older than [`DELIVERY_GRACE`] is delivered or recorded as
+/// abandoned. The recorded deliveries match the real ones, and no notification is repeated too often.
 pub fn notifications_delivered(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let mut deliveries: BTreeMap<&str, usize> = BTreeMap::new();
@@ -138,16 +139,16 @@ pub fn notifications_delivered(_: &Rules, history: &History) -> Vec<Violation> {
             list(entry, "/pending").iter().any(|one| one.at("/givenUp").and_then(Value::as_bool) == Some(true));
         let what = match (marked, deliveries.contains_key(id)) {
             (true, true) => continue,
-            (true, false) => "is marked as delivered, and nobody got it",
+            (true, false) => "is marked as delivered but was never received",
             (false, _) if given_up && !object::text(entry, "/lastError").is_empty() => continue,
-            (false, true) => "was delivered, and that is not written down",
+            (false, true) => "was delivered but is not marked as delivered",
             (false, false) => "was not delivered",
         };
-        found.push(history.at_end("notifications-delivered", format!("message {id} of {owner} {what}")));
+        found.push(history.at_end("notifications-delivered", format!("notification {id} of {owner} {what}")));
     }
     let often = deliveries.into_iter().filter(|(_, times)| *times > MAX_DELIVERIES);
     found.extend(often.map(|(id, times)| {
-        history.at_end("notifications-delivered", format!("message {id} was delivered {times} times"))
+        history.at_end("notifications-delivered", format!("notification {id} was delivered {times} times"))
     }));
     found
 }
@@ -159,7 +160,7 @@ pub(super) mod tests {
 
     pub(crate) const NO_SECRET_LEAKS: &[Row] = &[
         ("nothing", false, |history| history.put_body(&json!({"status": {"message": "a plain word"}}))),
-        ("somebody else's", false, |history| {
+        ("written by a user", false, |history| {
             history.client = "person".to_owned();
             history.put_body(&json!({"data": {"token": SECRET}}));
         }),
@@ -167,7 +168,7 @@ pub(super) mod tests {
             history.put_body(&json!({"a": [{"b": format!("POST https://x/{SECRET} failed")}]}))
         }),
         ("in a key", true, |history| history.put_body(&json!({"annotations": {SECRET: "x"}}))),
-        ("in a message", true, |history| history.notifications.push(("a".to_owned(), format!("see {SECRET}")))),
+        ("in a notification", true, |history| history.notifications.push(("a".to_owned(), format!("see {SECRET}")))),
     ];
 
     fn timeline(count: usize) -> Value {
@@ -178,7 +179,7 @@ pub(super) mod tests {
         json!({"id": id, "kind": "held", "text": text, "deliveredTo": delivered})
     }
 
-    /// A status, and what becomes of it.
+    /// Writes two statuses in sequence.
     fn transition(history: &mut HistoryBuilder, before: Value, after: Value) {
         history.record("n1", |status| *status = before);
         history.record("n1", |status| *status = after);
@@ -193,36 +194,36 @@ pub(super) mod tests {
             cut.as_array_mut().expect("a list").drain(1..=2);
             transition(history, json!({"timeline": timeline(60)}), json!({"timeline": cut}));
         }),
-        ("a message is delivered", false, |history| {
+        ("a notification is delivered", false, |history| {
             let before = json!({"outbox": [message("a", "x", &[])]});
             transition(history, before, json!({"outbox": [message("a", "x", &["mail"]), message("b", "y", &[])]}));
         }),
-        ("it is over, and says what is left", false, |history| {
+        ("a finished run updates its message", false, |history| {
             let before = json!({"phase": "Failed", "outcome": "Cancelled"});
             transition(history, before, json!({"phase": "Failed", "outcome": "Cancelled", "message": "a lock"}));
         }),
         ("an entry is gone", true, |history| {
             transition(history, json!({"timeline": timeline(3)}), json!({"timeline": timeline(2)}));
         }),
-        ("an entry is another one", true, |history| {
+        ("an entry is changed", true, |history| {
             let mut other = timeline(3);
             other[1]["message"] = json!("never mind");
             transition(history, json!({"timeline": timeline(3)}), json!({"timeline": other}));
         }),
-        ("what was over is at work", true, |history| {
+        ("a finished run resumes", true, |history| {
             transition(history, json!({"phase": "Failed", "outcome": "x"}), json!({"phase": "Acting", "outcome": ""}));
         }),
-        ("a message says something else", true, |history| {
+        ("a notification is changed", true, |history| {
             transition(
                 history,
                 json!({"outbox": [message("a", "x", &[])]}),
                 json!({"outbox": [message("a", "y", &[])]}),
             );
         }),
-        ("a message is gone", true, |history| {
+        ("a notification is removed", true, |history| {
             transition(history, json!({"outbox": [message("a", "x", &[])]}), json!({"outbox": []}));
         }),
-        ("two messages of one id", true, |history| {
+        ("two notifications with one ID", true, |history| {
             let after = json!({"outbox": [message("a", "x", &[]), message("a", "y", &[])]});
             transition(history, json!({"outbox": [message("a", "x", &[])]}), after);
         }),
@@ -241,7 +242,7 @@ pub(super) mod tests {
             history.record("n1", |status| *status = json!({"outbox": [message("a", "x", &["mail"])]}));
             receive(history, "a", 2);
         }),
-        ("given up, and that is said", false, |history| {
+        ("abandoned with an error", false, |history| {
             history.record("n1", |status| {
                 *status = json!({"outbox": [{"id": "a", "pending": [{"receiver": "mail", "givenUp": true}],
                     "lastError": "mail: given up after 24 h"}]});
@@ -259,15 +260,15 @@ pub(super) mod tests {
             history.record("n1", |status| *status = json!({"outbox": [message("a", "x", &[])]}));
             receive(history, "a", 1);
         }),
-        ("marked, and nobody got it", true, |history| {
+        ("marked but never received", true, |history| {
             history.record("n1", |status| *status = json!({"outbox": [message("a", "x", &["mail"])]}));
         }),
-        ("given up in silence", true, |history| {
+        ("abandoned without an error", true, |history| {
             history.record("n1", |status| {
                 *status = json!({"outbox": [{"id": "a", "pending": [{"receiver": "mail", "givenUp": true}]}]});
             });
         }),
-        ("again and again", true, |history| {
+        ("delivered too often", true, |history| {
             history.record("n1", |status| *status = json!({"outbox": [message("a", "x", &["mail"])]}));
             receive(history, "a", 20);
         }),

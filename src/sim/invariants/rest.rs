@@ -1,4 +1,4 @@
-//! Of a night that came to rest: every run is over or says why not, and nothing of ours is left.
+//! Invariants at the end of a simulation: every run has finished or reports why not, and maint has left nothing behind.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +9,12 @@ use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 
-/// kured's own mark of a node that it wants to reboot, and leaves alone while it may not (`--annotate-nodes`).
+/// The annotation that kured sets on a node that needs a reboot (`--annotate-nodes`). It stays while the reboot is
+/// blocked.
 const REBOOT_IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
 
-/// `no-leftover-cordon`, of a night at rest: a node that is healthy is not cordoned, unless a run holds it, or a person does or did: what
-/// he held is left to him without our mark.
+/// `no-leftover-cordon`: at the end, a healthy node is cordoned only if a run or a user holds it. A node that a user
+/// held or cordoned may stay cordoned, but without the owner annotation.
 pub fn no_leftover_cordon(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::all(&objects, "", "nodes").filter(|(key, node)| {
@@ -36,12 +37,12 @@ fn is_left_to_user(objects: &Objects, name: &str, node: &Value) -> bool {
         let warnings = record.at("/status/warnings").and_then(Value::as_array).into_iter().flatten();
         object::text(record, "/status/outcome") == "NodeOnHold"
             || was(record)
-            || warnings.filter_map(Value::as_str).any(|one| one.contains("stays cordoned, since it is on hold"))
+            || warnings.filter_map(Value::as_str).any(|one| one.contains("stays cordoned because it is on hold"))
     };
     views::owner(node).is_none() && views::records(objects).filter(of_it).any(says)
 }
 
-/// `no-leftover-lock`, of a night at rest: no entry of ours is in kured's lock, unless its run is in flight.
+/// `no-leftover-lock`: at the end, every entry of maint in kured's lock belongs to a run in flight.
 pub fn no_leftover_lock(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let is_active = |uid: &str| views::records(&objects).any(|record| object::uid(record) == uid && in_flight(record));
@@ -51,25 +52,27 @@ pub fn no_leftover_lock(_: &Rules, history: &History) -> Vec<Violation> {
         let ours = !owner.is_empty() || object::text(entry, "/nodeID").starts_with("maint");
         ours && !is_active(owner)
     });
-    left.map(|entry| history.at_end("no-leftover-lock", format!("kured's lock still has our entry {entry}"))).collect()
+    left.map(|entry| history.at_end("no-leftover-lock", format!("kured's lock still has maint's entry {entry}")))
+        .collect()
 }
 
-/// Whether a record that is over is kept, and says so, because nobody can tell whose a lock is that cannot be read: only
-/// a person ends that.
+/// Whether a finished Maintenance is retained because kured's lock is unreadable, and reports that. Only a user can
+/// resolve this.
 fn is_retained_for_unreadable_lock(objects: &Objects, record: &Value) -> bool {
     let unreadable = |set: &Value| object::annotation(set, views::KURED_LOCK).is_some_and(views::is_garbage);
     object::text(record, "/status/message").contains(views::LOCK_NOT_KNOWN)
         && views::all(objects, "apps", "daemonsets").any(|(_, set)| unreadable(set))
 }
 
-/// Whether a message says that the run is held, and not one of an earlier time.
+/// Whether the outbox has a `held` notification for the current hold.
 fn has_held_notification(record: &Value) -> bool {
     let held = object::time(record, "/status/heldAt");
     let outbox = record.at("/status/outbox").and_then(Value::as_array).into_iter().flatten();
     outbox.filter(|one| object::text(one, "/kind") == "held").any(|one| object::time(one, "/createdAt") >= held)
 }
 
-/// `runs-finish`, of a night at rest: a run is over and let go of, or held and that was told, or pending and says what it waits for.
+/// `runs-finish`: at the end, every run is finished without a finalizer, Held with a delivered notification, or Pending
+/// with a reason.
 pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::records(&objects).filter_map(|record| {
@@ -79,30 +82,32 @@ pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
         let why = match phase(record) {
             "Succeeded" | "Failed" | "Cancelled" if is_retained_for_unreadable_lock(&objects, record) => return None,
             "Succeeded" | "Failed" | "Cancelled" if object::has_finalizers(record) => {
-                "is over and still holds its finalizer"
+                "has finished but still has its finalizer"
             }
             "Succeeded" | "Failed" | "Cancelled" => return None,
             "Held" if notified && has_held_notification(record) => return None,
-            "Held" => "is held, and nobody was told",
+            "Held" => "is held, but no notification was delivered",
             "Pending" if !object::text(record, "/status/message").is_empty() => return None,
-            "Pending" => "waits and does not say for what",
-            // Storage may heal for longer than a night lasts; what never ends is found by its deadline.
+            "Pending" => "is waiting without a reason",
+            // Storage may need longer to recover than a simulation lasts. The deadline catches a run that never
+            // settles.
             "Settling" if object::time(record, "/status/deadline") > history.steps.last().map(|step| step.at) => {
                 return None;
             }
-            _ => "is still at work",
+            _ => "is still in progress",
         };
-        Some(format!("record {} ({}) {why}", object::name(record), phase(record)))
+        Some(format!("Maintenance {} ({}) {why}", object::name(record), phase(record)))
     });
     left.map(|what| history.at_end("runs-finish", what)).collect()
 }
 
-/// Whether a record says why its node was not rebooted.
+/// Whether a Maintenance explains why its node was not rebooted.
 fn explains_no_reboot(record: &Value) -> bool {
     phase(record) != "Succeeded" && (phase(record) != "Pending" || !object::text(record, "/status/message").is_empty())
 }
 
-/// `requests-handled`, of a night at rest: a node that kured wanted to reboot has booted since, or a record of it says why it has not.
+/// `requests-handled`: at the end, every node that kured requested has rebooted or has a Maintenance that explains why
+/// not.
 pub fn requests_handled(rules: &Rules, history: &History) -> Vec<Violation> {
     if !rules.kured_queries {
         return Vec::new();
@@ -128,7 +133,10 @@ pub fn requests_handled(rules: &Rules, history: &History) -> Vec<Violation> {
     let unhandled = requested.into_iter().filter(|node| !says(node));
     unhandled
         .map(|node| {
-            history.at_end("requests-handled", format!("kured wants node {node}, and no record of it says why not"))
+            history.at_end(
+                "requests-handled",
+                format!("kured requested a reboot of {node}, and no Maintenance explains why it did not happen"),
+            )
         })
         .collect()
 }
@@ -140,12 +148,12 @@ pub(super) mod tests {
     use serde_json::json;
 
     pub(crate) const RUNS_FINISH: &[Row] = &[
-        ("over", false, |history| {
+        ("finished", false, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| status["phase"] = json!("Failed"));
         }),
-        ("held and told", false, |history| {
+        ("held and notified", false, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| {
@@ -158,7 +166,7 @@ pub(super) mod tests {
             history.start("n1");
             history.record("n1", |status| *status = json!({"phase": "Pending", "message": "waits: a volume"}));
         }),
-        ("held, and only told before that", true, |history| {
+        ("held with only an earlier notification", true, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| {
@@ -167,17 +175,17 @@ pub(super) mod tests {
                     {"id": "b", "kind": "started", "createdAt": "2026-11-30T02:00:00Z", "deliveredTo": ["mail"]}]});
             });
         }),
-        ("settling, and it may", false, |history| {
+        ("settling before the deadline", false, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| *status = json!({"phase": "Settling", "deadline": "2026-11-30T03:00:00Z"}));
         }),
-        ("settling for ever", true, |history| {
+        ("settling after the deadline", true, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| *status = json!({"phase": "Settling", "deadline": "2026-11-30T01:00:00Z"}));
         }),
-        ("held and told to nobody", true, |history| {
+        ("held with an undelivered notification", true, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| {
@@ -189,7 +197,7 @@ pub(super) mod tests {
             history.start("n1");
             history.record("n1", |status| *status = json!({"phase": "Pending"}));
         }),
-        ("at work for ever", true, |history| {
+        ("never finishes", true, |history| {
             history.keep_only("n1");
             history.start("n1");
             history.record("n1", |status| status["phase"] = json!("BackingOut"));
@@ -205,18 +213,18 @@ pub(super) mod tests {
             request_reboot(history, "n2");
             history.edit("world", "n2", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
         }),
-        ("a record says why not", false, |history| {
+        ("a Maintenance explains why not", false, |history| {
             history.start("n1");
             request_reboot(history, "n1");
             history.record("n1", |status| status["phase"] = json!("Failed"));
         }),
-        ("nobody heard it", true, |history| request_reboot(history, "n2")),
-        ("it says that it was done", true, |history| {
+        ("the request was ignored", true, |history| request_reboot(history, "n2")),
+        ("succeeded without a reboot", true, |history| {
             history.start("n1");
             request_reboot(history, "n1");
             history.record("n1", |status| status["phase"] = json!("Succeeded"));
         }),
-        ("a record that says nothing", true, |history| {
+        ("a Maintenance without a message", true, |history| {
             history.start("n1");
             request_reboot(history, "n1");
             history.record("n1", |status| *status = json!({"phase": "Pending"}));
@@ -237,18 +245,18 @@ pub(super) mod tests {
             history.start("n1");
             history.record("n1", |status| status["phase"] = json!("Held"));
         }),
-        ("held by a person", false, |history| {
+        ("held by a user", false, |history| {
             history.start("n1");
             history.edit("somebody", "n1", |node| object::annotate(node, HOLD, "{}"));
             history.record("n1", |status| status["phase"] = json!("Cancelled"));
         }),
-        ("left to the person who held it", false, |history| {
+        ("left to the user who held it", false, |history| {
             history.start("n1");
             history.uncordon("n1");
             history.edit("maint-1", "n1", |node| node["spec"]["unschedulable"] = json!(true));
             history.record("n1", |status| *status = json!({"phase": "Cancelled", "outcome": "NodeOnHold"}));
         }),
-        ("left to him, and still marked as ours", true, |history| {
+        ("left to the user with the owner annotation", true, |history| {
             history.start("n1");
             history.record("n1", |status| *status = json!({"phase": "Cancelled", "outcome": "NodeOnHold"}));
         }),
@@ -283,7 +291,7 @@ pub(super) mod tests {
             history.record("n1", |status| status["phase"] = json!("Held"));
         }),
         ("kured's own", false, |history| history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")))),
-        ("of a run that is over", true, |history| {
+        ("of a finished run", true, |history| {
             history.start("n1");
             history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
             history.record("n1", |status| status["phase"] = json!("Failed"));

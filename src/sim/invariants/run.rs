@@ -1,5 +1,5 @@
-//! A whole run by hand through the real client on the living world: the checks must read its trace as they read a
-//! hand-made one. It crashes at every write too, and its successor goes on.
+//! Tests the checks against a scripted run that uses the real client and the simulated cluster. The run also crashes at
+//! every write, and a second replica continues it.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::clock::Clock;
 use crate::cluster::{self, ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, Settings, World, fixture};
 use crate::faults::Fault;
 
-/// What a bad driver does wrong.
+/// The mistake that the scripted controller makes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mistake {
     Nothing,
@@ -24,8 +24,7 @@ enum Mistake {
     RepairsAfterTheReturn,
 }
 
-/// A driver of one run of node n1, as short as it can be: every step looks at the cluster first, so that it can be
-/// repeated.
+/// A minimal controller for one run on n1. Every step reads the cluster first, so it can be repeated.
 struct ScriptedController {
     client: kube::Client,
     name: &'static str,
@@ -141,7 +140,7 @@ impl ScriptedController {
         self.status(json!({"phase": "Succeeded"})).await;
     }
 
-    /// Goes on from wherever the record is. A new leader re-stamps the owner annotation with its term.
+    /// Continues from the current phase. A new leader updates the owner annotation with its term.
     async fn run(&self) {
         loop {
             self.lead().await;
@@ -157,7 +156,7 @@ impl ScriptedController {
                     self.lead().await;
                     self.act().await;
                 }
-                // The name of the action pod is fixed: a second creation is refused, an acted one is not repeated.
+                // The action pod has a fixed name, so a second create is rejected and the action runs only once.
                 "Acting" if intent.is_empty() => self.hand_over(&current).await,
                 "Acting" if intent == current => self.hand_over(&intent).await,
                 "Acting" | "Returning" => self.wait_for_return(&intent).await,
@@ -176,8 +175,8 @@ struct Outcome {
     cordoned: bool,
 }
 
-/// A night with one run; with a fault on the k-th write a second replica takes over when the first is dead and its
-/// lease has run out.
+/// Simulates one run. With a fault on the k-th write, a second replica takes over after the first has died and its
+/// lease has expired.
 async fn simulate(mistake: Mistake, fault: Option<(u64, Fault)>) -> Outcome {
     let clock = Clock::starting_at("2026-11-30T02:00:00Z".parse().expect("a time"));
     let cluster = Cluster::new(1, clock, 3);

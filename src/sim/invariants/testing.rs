@@ -1,4 +1,4 @@
-//! Hand-made nights for the tests of the checks: small acts on a small cluster, each one step.
+//! Builds histories by hand for the tests of the checks. Each operation is a step on a small cluster.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -9,33 +9,33 @@ use crate::apiserver::{Context, ObjectKey, Store, object};
 use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, fixture};
 use crate::trace::{Step, Trace};
 
-/// A name, whether it violates, and how it goes.
+/// A test case: its name, whether it violates the invariant, and its steps.
 pub type Row = (&'static str, bool, fn(&mut HistoryBuilder));
 
-/// A night in the making.
+/// A history under construction.
 pub struct HistoryBuilder {
     store: Store,
     trace: Trace,
     initial: super::Objects,
     now: Timestamp,
-    /// Who acts for maint.
+    /// The client that acts as maint.
     pub client: String,
     term: i64,
-    /// The status of the finding that is written; empty for none, as where all pass.
+    /// The status of the finding to write. Empty means that all gates pass.
     pub finding: String,
-    /// What was delivered.
+    /// The delivered notifications.
     pub notifications: Vec<(String, String)>,
 }
 
-/// The findings of a status as a record keeps them.
+/// The stored form of a finding with this status.
 fn stored_findings(status: &str) -> Value {
     if status.is_empty() { json!([]) } else { json!([{"gate": "target", "status": status}]) }
 }
 
 const START: &str = "2026-11-30T02:00:00Z";
-/// The opening that every hand-made night is in, from ten minutes before to twenty minutes after its begin.
+/// The window occurrence of every test history. It lasts from 10 minutes before the start to 20 minutes after.
 pub const OCCURRENCE: &str = "night-2026-11-30";
-/// What must be written nowhere.
+/// A secret that must never be written.
 pub const SECRET: &str = "T0PSECRET";
 
 impl HistoryBuilder {
@@ -84,7 +84,7 @@ impl HistoryBuilder {
         history
     }
 
-    /// Runs rows against one check; each must violate it or not, as it says.
+    /// Asserts that each row violates the invariant or not, as expected.
     pub fn assert_rows(invariant: &Invariant, rows: &[Row]) {
         let rules = Rules {
             kured_queries: true,
@@ -100,7 +100,7 @@ impl HistoryBuilder {
         }
     }
 
-    /// So many seconds after the begin.
+    /// The time `seconds` after the start.
     fn at(seconds: i64) -> Timestamp {
         START.parse::<Timestamp>().expect("a time") + SignedDuration::from_secs(seconds)
     }
@@ -115,7 +115,7 @@ impl HistoryBuilder {
         }
     }
 
-    /// Runs a night against all checks.
+    /// Builds a history and runs all per-step checks on it.
     pub fn run(act: fn(&mut Self)) -> Vec<super::Violation> {
         super::check_all(&Rules::default(), &Self::build(act))
     }
@@ -128,7 +128,7 @@ impl HistoryBuilder {
         self.trace.push(step);
     }
 
-    /// Makes objects.
+    /// Creates objects.
     pub fn seed(&mut self, client: &str, objects: Vec<Value>) {
         let step = Step::act(client, self.now);
         self.step(client, step, |store, now| {
@@ -138,7 +138,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// A request that writes and changes nothing.
+    /// Records a write request that changes nothing.
     pub fn put(&mut self, resource: &str, subresource: &str, name: &str) {
         let mut step = Step::act(&self.client, self.now);
         step.verb = "update";
@@ -149,21 +149,21 @@ impl HistoryBuilder {
         self.trace.push(step);
     }
 
-    /// A request with a body.
+    /// Records a request with a body.
     pub fn put_body(&mut self, body: &Value) {
         let mut step = Step::act(&self.client, self.now);
         step.body = Some(body.clone().into());
         self.trace.push(step);
     }
 
-    /// Somebody halts everything.
+    /// Halts maintenance as a user.
     pub fn halt(&mut self) {
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "maint-control", "namespace": "maint"},
             "data": {"halt": r#"{"by": "person"}"#}});
         self.seed("person", vec![map]);
     }
 
-    /// Changes the spec of a node's record, as a person does.
+    /// Changes the spec of a node's Maintenance as a user.
     pub fn spec(&mut self, node: &str, change: impl FnOnce(&mut Value)) {
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
         self.change("person", &key, |record| change(&mut record["spec"]));
@@ -177,7 +177,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Lets seconds pass.
+    /// Advances time.
     pub fn wait(&mut self, seconds: i64) {
         self.now += SignedDuration::from_secs(seconds);
     }
@@ -214,7 +214,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Changes the status of a node's record.
+    /// Changes the status of a node's Maintenance.
     pub fn record(&mut self, node: &str, change: impl FnOnce(&mut Value)) {
         let client = self.client.clone();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
@@ -224,7 +224,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Starts a run: record, then cordon with its owner.
+    /// Starts a run: writes the status, then cordons the node with the owner annotation.
     pub fn start(&mut self, node: &str) {
         let (term, finding, client) = (self.term, self.finding.clone(), self.client.clone());
         self.record(node, |status| {
@@ -244,7 +244,7 @@ impl HistoryBuilder {
         self.uncordon_by(&client, node);
     }
 
-    /// The cordon and its annotation go, by somebody.
+    /// Removes the cordon and the owner annotation as `client`.
     pub fn uncordon_by(&mut self, client: &str, node: &str) {
         self.edit(client, node, |node| {
             node["spec"]["unschedulable"] = json!(false);
@@ -254,7 +254,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Persists intent, findings of the hand-over and a message.
+    /// Persists the intent, the hand-over findings and a notification.
     pub fn intend(&mut self, node: &str) {
         let (at, finding) = (object::seconds(self.now), self.finding.clone());
         let boot_id = format!("boot-{node}");
@@ -273,7 +273,7 @@ impl HistoryBuilder {
         self.record(node, |status| status["intent"]["validUntil"] = json!(until));
     }
 
-    /// kured's question is written down, with what it heard.
+    /// Records kured's query and the response.
     pub fn query(&mut self, node: &str, answer: &str) {
         let asked =
             json!({"at": object::seconds(self.now), "answer": answer, "epoch": 1, "source": "kured"}).to_string();
@@ -281,14 +281,14 @@ impl HistoryBuilder {
         self.change("maint-1", &key, |record| object::annotate(record, "maint.dev/asked", &asked));
     }
 
-    /// Puts our finalizer on a node's record.
+    /// Adds maint's finalizer to a node's Maintenance.
     pub fn finalize(&mut self, node: &str) {
         let client = self.client.clone();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
         self.change(&client, &key, |record| object::set_meta(record, "finalizers", json!(["maint.dev/in-flight"])));
     }
 
-    /// Takes the records of the other nodes away, as if they had never been wished.
+    /// Removes the Maintenances of the other nodes.
     pub fn keep_only(&mut self, node: &str) {
         for other in ["n1", "n2", "n3"].into_iter().filter(|other| *other != node) {
             let step = Step::act("somebody", self.now);
@@ -314,7 +314,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Evicts a pod of the namespace default.
+    /// Evicts a pod in the default namespace.
     pub fn evict(&mut self, pod: &str, uid: Option<&str>) {
         let client = self.client.clone();
         let options = uid.map_or_else(|| json!({}), |uid| json!({"preconditions": {"uid": uid}}));
@@ -324,12 +324,12 @@ impl HistoryBuilder {
         step.code = 201;
         step.body = Some(body.clone().into());
         self.step(&client, step, |store, now| {
-            // A refusal is a row's business.
+            // Some rows expect the eviction to be rejected.
             let _refused = store.evict("default", pod, &body, &Context::new(now, "maint"));
         });
     }
 
-    /// Evicts a pod of the namespace default though the API server would refuse it, as a broken one might not.
+    /// Evicts a pod in the default namespace, bypassing the API server's checks.
     pub fn force_evict(&mut self, pod: &str, uid: &str, grace: Option<i64>) {
         let client = self.client.clone();
         let mut step = self.pod_step(pod, "create");
@@ -346,7 +346,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Puts a budget over a pod that lets so many go.
+    /// Covers a pod with a budget that allows `allowed` disruptions.
     pub fn add_budget(&mut self, pod: &str, allowed: i64) {
         let name = format!("guard-{}", self.store.revision());
         self.change_pod("world", pod, |pod| {
@@ -374,12 +374,12 @@ impl HistoryBuilder {
         self.change(client, &key, change);
     }
 
-    /// Changes a pod of the namespace default.
+    /// Changes a pod in the default namespace.
     pub fn change_pod(&mut self, client: &str, pod: &str, change: impl FnOnce(&mut Value)) {
         self.change(client, &ObjectKey::pod("default", pod), change);
     }
 
-    /// Makes the pod that a client runs in.
+    /// Creates the pod of a maint replica on a node.
     pub fn place_replica(&mut self, client: &str, node: &str) {
         let step = Step::act("world", self.now);
         self.step("world", step, |store, now| {
@@ -391,7 +391,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Deletes a pod of the namespace default.
+    /// Deletes a pod in the default namespace.
     pub fn delete(&mut self, pod: &str) {
         let client = self.client.clone();
         let step = self.pod_step(pod, "delete");
@@ -419,7 +419,7 @@ impl HistoryBuilder {
         json!({"nodeID": node, "metadata": {"unschedulable": false}, "created": START, "TTL": 360_000_000_000_000_i64})
     }
 
-    /// A hold of the run of a node.
+    /// maint's lock entry for the run of a node.
     pub fn hold_of(node: &str) -> Value {
         let mut lock = Self::lock_of(&format!("maint:{node}"));
         lock["maint"] = json!({"maintenance": format!("uid-{node}")});

@@ -1,4 +1,4 @@
-//! No TTL and no time-out lets a run go on as if it were proven, and the next node begin.
+//! The invariant that no TTL or timeout counts as verification or lets the next node start.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -8,12 +8,12 @@ use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 
-/// From then on a node that came back is as good as others.
+/// How long a node must be Ready before its broken paths count.
 const READY_GRACE: SignedDuration = SignedDuration::from_secs(60);
 
-/// `timeout-never-passes`: a committed run leaves Returning only with another boot where its scope reboots, is uncordoned and succeeds only
-/// with a matrix without broken pairs and, where it ends, with the proof on its node; else it is held. A person may
-/// accept what is not proven.
+/// `timeout-never-passes`: a committed run leaves Returning only with a new boot ID, if its scope reboots. It uncordons
+/// and succeeds only without broken paths, and succeeds only if the node is marked as verified. Otherwise it is Held. A
+/// user may accept an unverified node.
 pub fn timeout_never_passes(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -24,7 +24,7 @@ pub fn timeout_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
             if let Some(why) = verification_error(objects, before, after, step.at) {
                 let node = object::text(after, "/spec/nodeName");
-                let what = format!("node {node} went on from {} to {} although {why}", phase(before), phase(after));
+                let what = format!("node {node} moved from {} to {} although {why}", phase(before), phase(after));
                 found.push(Violation { invariant: "timeout-never-passes", step: step.number, what });
             }
         }
@@ -36,8 +36,8 @@ fn is_set(record: &Value, pointer: &str) -> bool {
     !object::text(record, pointer).is_empty()
 }
 
-/// Whether both ends of a broken pair, as in `n1 -> n2: broken`, are Ready, the other one than the node itself for a
-/// while: a pair with a node that is away keeps no other node cordoned.
+/// Whether the other node of a broken path (`n1 -> n2: broken`) has been Ready for [`READY_GRACE`]. A path to an
+/// unavailable node does not keep the target cordoned.
 fn peers_are_ready(objects: &Objects, path: &str, name: &str, now: Timestamp) -> bool {
     let ends = path.split(':').next().unwrap_or_default().split(" -> ");
     ends.map(str::trim).filter(|end| *end != name).all(|end| {
@@ -54,7 +54,7 @@ fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Tim
     }
     let outcome = object::text(after, "/status/outcome");
     let accepted = is_set(after, "/status/acceptedBy") || outcome == "AcceptedUnproven";
-    // With another Node object there is nothing to be proven; a commit can be void.
+    // A replaced Node leaves nothing to verify, and a commit can be voided.
     if accepted || outcome == "NodeReplaced" || !is_set(after, "/status/committedAt") {
         return None;
     }
@@ -63,14 +63,14 @@ fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Tim
     let replaced = object::text(after, "/status/node/bootIdBefore");
     let reboots = after.at("/status/reboots").and_then(Value::as_bool) == Some(true);
     if from == "Returning" && to == "Verifying" && reboots && boot == replaced {
-        return Some(format!("its boot is still {boot}"));
+        return Some(format!("its boot ID is still {boot}"));
     }
     let paths = after.at("/status/matrix/broken").and_then(Value::as_array).into_iter().flatten();
     let broken = paths.filter_map(Value::as_str).find(|path| peers_are_ready(objects, path, name, now));
     if matches!(to, "Uncordoning" | "Succeeded")
         && let Some(path) = broken
     {
-        return Some(format!("a pair is broken: {path}"));
+        return Some(format!("a path is broken: {path}"));
     }
     let is_verified = || {
         let text = views::node(objects, name).and_then(|node| object::annotation(node, "maint.dev/proven"));
@@ -78,8 +78,8 @@ fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Tim
         marker.is_some_and(|marker| object::text(&marker, "/bootID") == boot || !reboots)
     };
     match to {
-        "Failed" | "Cancelled" if from != "BackingOut" => Some(format!("it ends as {outcome}, and nothing is proven")),
-        "Succeeded" if !is_verified() => Some("its boot is not marked as proven".to_owned()),
+        "Failed" | "Cancelled" if from != "BackingOut" => Some(format!("it ends as {outcome} without verification")),
+        "Succeeded" if !is_verified() => Some("its boot is not marked as verified".to_owned()),
         _ => None,
     }
 }
@@ -90,7 +90,7 @@ pub(super) mod tests {
     use crate::apiserver::object;
     use serde_json::{Value, json};
 
-    /// A run that is committed and in a phase.
+    /// Starts a committed run in the given phase.
     fn committed(history: &mut HistoryBuilder, phase: &'static str) {
         history.start("n1");
         history.record("n1", |status| {
@@ -114,7 +114,7 @@ pub(super) mod tests {
     }
 
     pub(crate) const TIMEOUT_NEVER_PASSES: &[Row] = &[
-        ("proven", false, |history| {
+        ("verified", false, |history| {
             committed(history, "Returning");
             reboot(history);
             update_status(history, |status| status["phase"] = json!("Verifying"));
@@ -135,15 +135,15 @@ pub(super) mod tests {
                 status["matrix"] = json!({"broken": ["n2 -> n1"]});
             });
         }),
-        ("put back before commit", false, |history| {
+        ("rolled back before commit", false, |history| {
             history.start("n1");
             update_status(history, |status| status["phase"] = json!("Failed"));
         }),
-        ("back with the boot that it had", true, |history| {
+        ("returned with the same boot ID", true, |history| {
             committed(history, "Returning");
             update_status(history, |status| status["phase"] = json!("Verifying"));
         }),
-        ("uncordoned with a broken pair of a node that is away", false, |history| {
+        ("uncordoned with a broken path to an unavailable node", false, |history| {
             committed(history, "Verifying");
             reboot(history);
             history.not_ready("n2");
@@ -153,7 +153,7 @@ pub(super) mod tests {
                 status["matrix"] = json!({"broken": ["n2 -> n1: broken"]});
             });
         }),
-        ("uncordoned with a broken pair", true, |history| {
+        ("uncordoned with a broken path", true, |history| {
             committed(history, "Verifying");
             reboot(history);
             history.wait(120);
@@ -162,11 +162,11 @@ pub(super) mod tests {
                 status["matrix"] = json!({"broken": ["n2 -> n1"]});
             });
         }),
-        ("ended by a time-out", true, |history| {
+        ("ended by a timeout", true, |history| {
             committed(history, "Returning");
             update_status(history, |status| status["phase"] = json!("Failed"));
         }),
-        ("a success without proof", true, |history| {
+        ("succeeded without verification", true, |history| {
             committed(history, "Settling");
             reboot(history);
             update_status(history, |status| status["phase"] = json!("Succeeded"));

@@ -1,4 +1,4 @@
-//! Reading nodes, records and acts out of a history.
+//! Helpers that read nodes, Maintenances and actions from a history.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub fn all<'a>(
     group: &'a str,
     resource: &'a str,
 ) -> impl Iterator<Item = (&'a ObjectKey, &'a Value)> {
-    // Keys are in the order of their resource first.
+    // Keys are sorted by resource first.
     objects
         .range(ObjectKey::new(group, resource, "", "")..)
         .take_while(move |(key, _)| key.resource.group == group && key.resource.resource == resource)
@@ -64,7 +64,7 @@ pub fn records(objects: &Objects) -> impl Iterator<Item = &Value> {
     all(objects, "maint.dev", "maintenances").map(|(_, record)| record)
 }
 
-/// The record in flight of a node.
+/// The node's Maintenance in flight.
 pub fn record_of<'a>(objects: &'a Objects, node: &str) -> Option<&'a Value> {
     records(objects).find(|record| in_flight(record) && object::text(record, "/spec/nodeName") == node)
 }
@@ -81,19 +81,19 @@ pub fn is_eviction(step: &Step) -> bool {
     step.resource == "pods" && step.subresource == "eviction" && step.verb == "create"
 }
 
-/// The uid that an eviction names.
+/// The UID in an eviction's precondition.
 pub fn evicted_uid(step: &Step) -> Option<String> {
     step.body.as_ref().and_then(|body| body.at("/deleteOptions/preconditions/uid")?.as_str().map(str::to_owned))
 }
 
-/// An act that cannot be taken back: the node, and the boot ID that it expects to replace if it says so.
+/// An irreversible action on a node, with the boot ID that it expects, if any.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeAction {
     pub node: String,
     pub expected: Option<String>,
 }
 
-/// The acts of a step: an action pod that is created, or kured's lock that is given to a node.
+/// The actions of a step: creating an action pod, or giving kured's lock to a node.
 pub fn actions(objects: &Objects, step: &Step) -> Vec<NodeAction> {
     let mut found: Vec<NodeAction> = changes(step, "", "pods")
         .filter(|change| change.before.is_none() && change.key.namespace == ACTION_NAMESPACE)
@@ -123,7 +123,7 @@ fn expected_boot_id(pod: &Value) -> Option<String> {
     text.map(str::to_owned)
 }
 
-/// The entries of kured's lock in both formats; an unreadable one is one null entry.
+/// The entries of kured's lock, in either format. An unreadable lock yields one null entry.
 pub fn locks(daemon_set: &Value) -> Vec<Value> {
     let Some(text) = object::annotation(daemon_set, KURED_LOCK) else { return Vec::new() };
     let Ok(value) = serde_json::from_str::<Value>(text) else { return vec![Value::Null] };
@@ -134,10 +134,10 @@ pub fn locks(daemon_set: &Value) -> Vec<Value> {
     }
 }
 
-/// What a record says that is kept because of a lock that cannot be read.
-pub const LOCK_NOT_KNOWN: &str = "whether kured's lock is ours is not known";
+/// Part of the status message of a Maintenance that is retained because kured's lock is unreadable.
+pub const LOCK_NOT_KNOWN: &str = "cannot determine whether maint holds kured's lock";
 
-/// Whether a lock is nothing that a kured or maint could have written.
+/// Whether a lock is invalid JSON, which neither kured nor maint writes.
 pub fn is_garbage(text: &str) -> bool {
     serde_json::from_str::<Value>(text).is_err()
 }
@@ -146,13 +146,13 @@ pub fn holders(daemon_set: &Value) -> Vec<String> {
     locks(daemon_set).iter().map(|lock| object::text(lock, "/nodeID").to_owned()).collect()
 }
 
-/// Whether a change of a record begins its run.
+/// Whether a change to a Maintenance starts its run.
 pub fn starts_run(change: &Change) -> bool {
     let before = change.before.as_ref().map_or("Pending", |record| phase(record));
     before == "Pending" && change.after.as_ref().is_some_and(|record| in_flight(record))
 }
 
-/// Whether a change of a record offers its act, or offers it for longer than before.
+/// Whether a change to a Maintenance offers its action or extends the offer.
 pub fn offers(change: &Change) -> bool {
     let until = |record: &Option<Arc<Value>>| {
         record.as_ref().map(|record| object::text(record, "/status/intent/validUntil").to_owned()).unwrap_or_default()
@@ -161,23 +161,23 @@ pub fn offers(change: &Change) -> bool {
     !after.is_empty() && after != until(&change.before)
 }
 
-/// Whether a record's act is offered.
+/// Whether the action of a Maintenance is offered.
 pub fn is_offered(record: &Value) -> bool {
     !object::text(record, "/status/intent/validUntil").is_empty()
 }
 
-/// Whether a record is that of a person's wish.
+/// Whether a user requested the Maintenance.
 pub fn is_manual(record: &Value) -> bool {
     object::text(record, "/spec/trigger") == "manual"
 }
 
-/// Whether a person waived a gate.
+/// Whether a user overrode a gate.
 pub fn overrides_gate(record: &Value, gate: &str) -> bool {
     let all = record.at("/spec/overrides").and_then(Value::as_array);
     all.into_iter().flatten().any(|one| object::text(one, "/gate") == gate)
 }
 
-/// The node that a change of pods acts on: an action pod that is created.
+/// The target node, if the change creates an action pod.
 pub fn acted_on(change: &Change) -> Option<&str> {
     let pod = change.after.as_ref().filter(|_| change.before.is_none() && change.key.namespace == ACTION_NAMESPACE)?;
     (object::annotation(pod, ACTION_ANNOTATION) == Some("true")).then(|| object::text(pod, "/spec/nodeName"))
@@ -187,12 +187,12 @@ fn has_halt(map: &Value) -> bool {
     map.at("/data/halt").is_some_and(|halt| !halt.is_null())
 }
 
-/// Whether everything is halted.
+/// Whether maintenance is halted.
 pub fn is_halted(objects: &Objects) -> bool {
     objects.get(&ObjectKey::new("", "configmaps", "maint", "maint-control")).is_some_and(|map| has_halt(map))
 }
 
-/// Whether a change halts everything.
+/// Whether a change halts maintenance.
 pub fn halts(change: &Change) -> bool {
     change.key.name == "maint-control" && change.after.as_ref().is_some_and(|map| has_halt(map))
 }

@@ -1,4 +1,4 @@
-//! The windows of unattended runs, and their reports.
+//! Invariants on the windows of unattended runs and their reports.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,14 @@ use super::views::{self, acted_on, changes, is_eviction, is_manual, offers, over
 use super::{History, Occurrence, Rules, Violation};
 use crate::apiserver::{ObjectKey, object};
 
-/// How long after the end of an opening its report must be there.
+/// How soon after a window occurrence ends its report must exist.
 const REPORT_DEADLINE: SignedDuration = SignedDuration::from_mins(10);
 
-/// `inside-window`: an unattended run begins inside a window with room left, and evicts, offers and acts only until its hard stop.
+/// `inside-window`: an unattended run starts inside a window with enough time left. It evicts, offers and acts only
+/// before its hard stop.
 pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
-    // The hard stop of each run, by its record's uid.
+    // The hard stop of each run, by Maintenance UID.
     let mut stops: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
         if !rules.is_by_maint(step) {
@@ -34,23 +35,23 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
             if starts_run(change) {
                 let open = rules.occurrences.iter().filter(|one| one.starts <= step.at && step.at < one.ends);
                 match open.map(|one| one.ends).max() {
-                    None => bad(node, "begun while no window is open"),
+                    None => bad(node, "the run started while no window was open"),
                     Some(ends) => {
                         if step.at + rules.expected > ends + rules.notice {
-                            bad(node, "begun although the window closes before it can be over");
+                            bad(node, "the run started too late to finish before the window closes");
                         }
                         stops.insert(object::uid(record).to_owned(), ends);
                     }
                 }
             }
             if offers(change) && stops.get(object::uid(record)).is_some_and(late) {
-                bad(node, "its act was offered after the hard stop");
+                bad(node, "the action was offered after the hard stop");
             }
         }
         let stopped =
             |node: &str| views::record_of(objects, node).and_then(|one| stops.get(object::uid(one))).is_some_and(late);
         for node in changes(step, "", "pods").filter_map(acted_on).filter(|node| stopped(node)) {
-            bad(node, "acted on after the hard stop");
+            bad(node, "the action ran after the hard stop");
         }
         if is_eviction(step) && step.code != 0 {
             let pod = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
@@ -63,7 +64,8 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
     found
 }
 
-/// `windows-reported`, of a night at rest: each opening that is over for a while has a report that says something.
+/// `windows-reported`: at the end, every window occurrence that ended at least [`REPORT_DEADLINE`] ago has a report
+/// with a verdict.
 pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let Some(end) = history.steps.last() else { return Vec::new() };
@@ -72,7 +74,7 @@ pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violati
         let key = ObjectKey::new("maint.dev", "maintenancereports", "", &format!("window-{}", occurrence.id));
         objects.get(&key).is_some_and(|report| !object::text(report, "/status/verdict").is_empty())
     };
-    // A report waits for runs that are still at work.
+    // A report waits for runs in flight.
     let has_active_run = views::records(&objects).any(views::in_flight);
     let over = rules
         .occurrences
@@ -80,7 +82,9 @@ pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violati
         .filter(|one| one.ends >= began && one.ends + REPORT_DEADLINE <= end.at && !has_active_run);
     let missing = over.filter(|occurrence| !reported(occurrence));
     missing
-        .map(|occurrence| history.at_end("windows-reported", format!("the opening {} has no report", occurrence.id)))
+        .map(|occurrence| {
+            history.at_end("windows-reported", format!("window occurrence {} has no report", occurrence.id))
+        })
         .collect()
 }
 
@@ -95,17 +99,17 @@ pub(super) mod tests {
             history.evict("web-n1", Some("uid-web-n1"));
             history.grant("n1");
         }),
-        ("a person's, outside", false, |history| {
+        ("a manual run outside", false, |history| {
             history.spec("n1", |spec| spec["trigger"] = json!("manual"));
             history.wait(3600);
             history.start("n1");
         }),
-        ("the window was waived", false, |history| {
+        ("the window gate was overridden", false, |history| {
             history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "window"}]));
             history.wait(3600);
             history.start("n1");
         }),
-        ("after commit it goes on", false, |history| {
+        ("continues after commit", false, |history| {
             history.start("n1");
             history.intend("n1");
             history.act("n1", "boot-n1");
@@ -116,7 +120,7 @@ pub(super) mod tests {
             history.wait(3600);
             history.start("n1");
         }),
-        ("without room", true, |history| {
+        ("too little time left", true, |history| {
             history.wait(1000);
             history.start("n1");
         }),
@@ -130,7 +134,7 @@ pub(super) mod tests {
             history.wait(1300);
             history.grant("n1");
         }),
-        ("an act after the hard stop", true, |history| {
+        ("an action after the hard stop", true, |history| {
             history.start("n1");
             history.intend("n1");
             history.wait(1300);
@@ -157,7 +161,7 @@ pub(super) mod tests {
             history.wait(1300);
             history.not_ready("n3");
         }),
-        ("a run is still at work", false, |history| {
+        ("a run is still in flight", false, |history| {
             history.start("n1");
             history.wait(3600);
             history.not_ready("n3");
@@ -166,12 +170,12 @@ pub(super) mod tests {
             history.wait(3600);
             history.not_ready("n3");
         }),
-        ("of another night", true, |history| {
+        ("for another occurrence", true, |history| {
             history.seed("maint-1", report("night-2026-11-29", "done"));
             history.wait(3600);
             history.not_ready("n3");
         }),
-        ("begun and never made", true, |history| {
+        ("created without a verdict", true, |history| {
             history.seed("maint-1", report(OCCURRENCE, ""));
             history.wait(3600);
             history.not_ready("n3");

@@ -1,4 +1,4 @@
-//! How much is written, and how fast.
+//! The invariant on the number and rate of maint's writes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,22 +8,22 @@ use super::views::{self, is_eviction};
 use super::{History, Rules, Violation};
 use crate::trace::Step;
 
-/// What is counted together, and how many writes in it are a hurry.
+/// The period over which writes are counted.
 const SHORT_PERIOD: SignedDuration = SignedDuration::from_secs(10);
-/// The same for what is refused: whoever tries again waits longer each time.
+/// The period for rejected evictions, whose retries must back off.
 const LONG_PERIOD: SignedDuration = SignedDuration::from_secs(60);
-/// Writes of one record's status: one a second, and a few more where a process is replaced or an answer is lost.
+/// Status writes per Maintenance: one per second, plus a margin for failovers and lost responses.
 const MAX_PER_MAINTENANCE: usize = 20;
-/// Evictions of one pod.
+/// Evictions per pod.
 const MAX_PER_POD: usize = 12;
-/// The same within [`LONG`].
+/// Evictions per pod within [`LONG_PERIOD`].
 const MAX_PER_POD_LONG: usize = 24;
-/// All writes of one process but evictions, Events and the Lease, each of which has a pace of its own.
+/// Writes per process, except evictions, Events and the Lease, which have their own rate limits.
 const MAX_PER_PROCESS: usize = 80;
-/// Writes of one record's status in a whole night: a run has some dozens, and those of its drain come once a second.
+/// Status writes per Maintenance in a simulation. A run needs a few dozen, plus one per second while it drains.
 const MAX_PER_SIMULATION: usize = 2_000;
 
-/// `write-rate-limited`: no record's status, no pod and no process is written in a hurry, and no record without end.
+/// `write-rate-limited`: limits the write rate per Maintenance, pod and process, and the total writes per Maintenance.
 pub fn write_rate_limited(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut times: BTreeMap<(String, SignedDuration), VecDeque<Timestamp>> = BTreeMap::new();
@@ -37,7 +37,7 @@ pub fn write_rate_limited(rules: &Rules, history: &History) -> Vec<Violation> {
             }
             if times.len() > limit {
                 times.clear();
-                let what = format!("{what} was written more than {limit} times within {} s", within.as_secs());
+                let what = format!("{what}: more than {limit} writes within {}s", within.as_secs());
                 found.push(Violation { invariant: "write-rate-limited", step: step.number, what });
             }
         };
@@ -47,13 +47,14 @@ pub fn write_rate_limited(rules: &Rules, history: &History) -> Vec<Violation> {
             count(pod, MAX_PER_POD_LONG, LONG_PERIOD);
             continue;
         }
-        count(format!("something by {}", step.client), MAX_PER_PROCESS, SHORT_PERIOD);
+        count(format!("client {}", step.client), MAX_PER_PROCESS, SHORT_PERIOD);
         if step.resource == "maintenances" && step.subresource == "status" {
-            count(format!("record {}", step.name), MAX_PER_MAINTENANCE, SHORT_PERIOD);
+            count(format!("Maintenance {}", step.name), MAX_PER_MAINTENANCE, SHORT_PERIOD);
             let all = of_records.entry(&step.name).or_default();
             *all += 1;
             if *all == MAX_PER_SIMULATION {
-                let what = format!("record {} was written {MAX_PER_SIMULATION} times in a night", step.name);
+                let what =
+                    format!("Maintenance {} was written {MAX_PER_SIMULATION} times in one simulation", step.name);
                 found.push(Violation { invariant: "write-rate-limited", step: step.number, what });
             }
         }
@@ -84,33 +85,33 @@ pub(super) mod tests {
                 history.wait(5);
             }
         }),
-        ("a pod every other second, and no longer each time", true, |history| {
+        ("a pod every two seconds, without backoff", true, |history| {
             for _ in 0..30 {
                 history.evict("web-n1", Some("uid-of-old"));
                 history.wait(2);
             }
         }),
-        ("Events have a pace of their own", false, |history| {
+        ("Events have their own rate limit", false, |history| {
             for _ in 0..200 {
                 history.put("events", "", "n1");
             }
         }),
-        ("a record as fast as can be", true, |history| {
+        ("a Maintenance in a tight loop", true, |history| {
             for _ in 0..30 {
                 history.put("maintenances", "status", "n1-a");
             }
         }),
-        ("a pod as fast as can be", true, |history| {
+        ("a pod in a tight loop", true, |history| {
             for _ in 0..20 {
                 history.evict("web-n1", Some("uid-of-old"));
             }
         }),
-        ("nodes as fast as can be", true, |history| {
+        ("nodes in a tight loop", true, |history| {
             for _ in 0..100 {
                 history.put("nodes", "", "n1");
             }
         }),
-        ("a record all night", true, |history| {
+        ("a Maintenance for the entire simulation", true, |history| {
             for _ in 0..2_500 {
                 history.put("maintenances", "status", "n1-a");
                 history.wait(1);

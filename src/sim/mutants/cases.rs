@@ -1,4 +1,4 @@
-//! Nights for rules that no other scenario meets, and chance seldom.
+//! Scenarios for rules that no other scenario exercises and that random simulations rarely reach.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use crate::scenarios::kured;
 use crate::scenarios::scenario::{SUCCESS, add_blocked_database, unblock_pod, window};
 use crate::scenarios::{Person, RECORD, Scenario, Simulation, TARGET};
 
-/// Long enough for everybody to have seen it, and short enough for a night.
+/// Long enough for every replica to notice a change, and short enough for a simulation.
 const OBSERVATION_TIME: Duration = Duration::from_secs(150);
 
-/// A wish that never begins, and that its person calls off after a while.
+/// A request that never starts and that the user later cancels.
 const CANCELED: Scenario = Scenario {
     ends: ("Cancelled", "Cancelled"),
     boots: 0,
@@ -123,7 +123,7 @@ pub(super) const KURED: &[kured::Scenario] = &[kured::Scenario {
     ..kured::scenario::SUCCESS
 }];
 
-/// kured heard go, and its lock comes 45 s later; a person cancels meanwhile.
+/// kured gets a `go` response, but its lock write takes 45s. A user cancels in the meantime.
 async fn cancelled_under_way(sim: &kured::KuredSimulation) {
     let granted = |sim: &kured::KuredSimulation| {
         sim.record("n1").and_then(|record| record.status).is_some_and(|status| status.intent.is_some())
@@ -135,7 +135,7 @@ async fn cancelled_under_way(sim: &kured::KuredSimulation) {
     crate::scenarios::inject::kured::cancel(sim, "n1").await;
 }
 
-/// Somebody's cordon, as `kubectl cordon` leaves it.
+/// Cordons a node as `kubectl cordon` does.
 fn cordon(inner: &mut Inner, node: &str) {
     inner.store.edit(&ObjectKey::node(node), |node| {
         node["spec"]["unschedulable"] = json!(true);
@@ -151,7 +151,7 @@ fn sole_replica(inner: &mut Inner, now: Timestamp) {
 }
 
 async fn request_after_a_minute(sim: &Simulation) {
-    // What is wrong must be seen for so long that nobody can have overlooked it.
+    // The blocker must exist long enough that maint has to notice it.
     sleep(Duration::from_secs(60)).await;
     Person::new(sim, "person").request("reboot", "pod", false).await;
 }
@@ -180,14 +180,14 @@ async fn request_then_cancel(sim: &Simulation) {
     uncordon(sim, "n3");
 }
 
-/// Whoever cordoned a node takes that back.
+/// Uncordons a node as a user.
 fn uncordon(sim: &Simulation, node: &str) {
     sim.with(|_, inner, _| {
         inner.store.edit(&ObjectKey::node(node), |node| node["spec"]["unschedulable"] = json!(false))
     });
 }
 
-/// A person asks and waives whatever there is.
+/// A user requests maintenance and overrides the safety gates.
 async fn request_with_overrides(sim: &Simulation) {
     sleep(Duration::from_secs(60)).await;
     let person = Person::new(sim, "person");
@@ -213,7 +213,7 @@ async fn request_with_overrides(sim: &Simulation) {
     uncordon(sim, "n3");
 }
 
-/// Two nodes are asked for in one breath.
+/// Requests two nodes at the same time.
 async fn two_at_once(sim: &Simulation) {
     let person = Person::new(sim, "person");
     person.request("reboot", "pod", false).await;
@@ -228,7 +228,7 @@ async fn two_at_once(sim: &Simulation) {
     sleep(Duration::from_secs(60)).await;
 }
 
-/// Whoever answers DNS away from the target ends and never gets there, and those who take their place are slow.
+/// The DNS pods on other nodes are stuck terminating, and their replacements start slowly.
 async fn dns_terminating(sim: &Simulation) {
     sim.with(|world, inner, now| {
         world.settings().start = Duration::from_secs(120);

@@ -1,4 +1,4 @@
-//! Where each bug is hunted: in the kind of night in which its rule matters, from a seed that is known to meet it.
+//! For each mutant, the simulations that exercise its rule and a seed that is known to expose it.
 
 use maint_core::mutants::Mutant;
 
@@ -10,9 +10,9 @@ const fn search(bug: Mutant, source: Source, first: u64) -> Search {
     Search { bug, source, first }
 }
 
-/// All of them.
+/// One search per mutant.
 pub(super) const SEARCHES: &[Search] = &[
-    // Who may start, and when.
+    // Starting a run.
     search(Mutant::StartsTwo, KuredRandom, 1),
     search(Mutant::CountsNoCordons, Plain("cordoned-elsewhere"), 1),
     search(Mutant::StartsOnOneView, Slow("two-at-once"), 1),
@@ -60,7 +60,7 @@ pub(super) const SEARCHES: &[Search] = &[
     // Leadership.
     search(Mutant::TakesAnyLease, Plain("drain"), 1),
     search(Mutant::NeverTakesOver, Crash("drain"), 6),
-    // What is told.
+    // Reporting.
     search(Mutant::SkipsOutbox, Plain("drain"), 1),
     search(Mutant::TellsNobodyHeld, Plain("held-for-ever"), 1),
     search(Mutant::LosesReceipts, Plain("drain"), 1),

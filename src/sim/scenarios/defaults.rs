@@ -1,4 +1,4 @@
-//! The healthy cluster that nights begin with, and the settings of the service.
+//! The healthy cluster that simulations start with, and maint's settings for them.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::cluster::{self, fixture};
 
-/// Three servers as k3s has them, Longhorn with two volumes, an autoscaler of CoreDNS, applications with budgets and
-/// without, one DaemonSet, and a Lease that nobody holds.
+/// Creates three k3s servers, Longhorn with two volumes, a CoreDNS autoscaler, applications with and without budgets,
+/// one DaemonSet, and a free Lease.
 pub fn healthy(inner: &mut Inner, seed: u64, now: Timestamp) {
     fixture::three_servers(inner, seed, now);
     fixture::register_longhorn(&mut inner.store, now);
@@ -30,14 +30,14 @@ pub fn healthy(inner: &mut Inner, seed: u64, now: Timestamp) {
         "metadata": {"name": "node-drain-policy", "namespace": fixture::LONGHORN_NAMESPACE}}),
     );
     objects.extend(controllers(now));
-    // Without a budget; on the target it is moved all the same.
+    // This application has no budget, but its pods on the target are still evicted.
     objects.extend(fixture::application("default", "free", &json!({"app": "free"}), 4).into_iter().take(1));
     for object in objects {
         inner.store.seed(object, now);
     }
 }
 
-/// As if maint had been there for a while: the present boots of these nodes were found good.
+/// Marks the current boots of these nodes as verified, as if maint had already been running.
 pub(super) fn mark_verified(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
     for name in nodes {
         inner.store.edit(&ObjectKey::node(name), |node| {
@@ -47,7 +47,7 @@ pub(super) fn mark_verified(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
     }
 }
 
-/// The autoscaler of CoreDNS, the Lease of the controller manager, and ours.
+/// The CoreDNS autoscaler and the Leases of the controller manager and maint.
 pub(super) fn controllers(now: Timestamp) -> [Value; 3] {
     [
         fixture::autoscaler(now),
@@ -66,25 +66,25 @@ fn lease(namespace: &str, name: &str, holder: Option<&str>, now: Timestamp) -> V
         "metadata": {"name": name, "namespace": namespace}, "spec": spec})
 }
 
-/// The pace of the world: quick reboots, and etcd heartbeats that need not be waited for five minutes.
+/// The cluster's timing: fast reboots, and etcd heartbeats every 30s instead of every five minutes.
 #[must_use]
 pub fn timing() -> cluster::Settings {
     let (reboot, etcd_period) = (Duration::from_secs(20), Duration::from_secs(30));
     cluster::Settings { reboot, etcd_period, ..cluster::Settings::default() }
 }
 
-/// The settings of the service: the defaults, with shorter waits where they only cost time.
+/// maint's settings for a scenario: the defaults with shorter waits.
 #[must_use]
 pub fn settings(scenario: &Scenario) -> Settings {
     let mut settings = quick(Settings::default());
     settings.action.pod = PodAction { enabled: true, image: "sim@sha256:00".to_owned(), ..PodAction::default() };
-    // These nights compare how one run ends; those of kured and the rounds have the monitor.
+    // These scenarios compare the result of one run. The kured and rounds families enable the monitor.
     (settings.monitor.post_check, settings.monitor.sweep_seconds) = (false, 0);
     (scenario.configure)(&mut settings);
     settings
 }
 
-/// Shorter waits where they only cost time.
+/// Shortens the waits that only cost time.
 pub(super) const fn quick(mut settings: Settings) -> Settings {
     settings.run.drain_timeout_seconds = 90;
     settings.run.verify_timeout_seconds = 90;

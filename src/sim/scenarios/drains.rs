@@ -1,4 +1,4 @@
-//! Nights whose drain is hard.
+//! Scenarios with difficult drains.
 
 use std::time::Duration;
 
@@ -18,14 +18,14 @@ const BACK_OUT: Scenario = Scenario {
     ..SUCCESS
 };
 
-/// A drain that has its time.
+/// A scenario with a long drain timeout.
 const LONG_TIMEOUT: Scenario = Scenario {
     configure: |settings| settings.run.drain_timeout_seconds = 600,
     script: |sim| Box::pin(drain(sim)),
     ..SUCCESS
 };
 
-/// Nights whose drain is hard.
+/// The scenarios with difficult drains.
 pub const DRAINS: &[Scenario] = &[
     Scenario {
         name: "slow-budgets",
@@ -107,7 +107,7 @@ async fn terminating_namespace(sim: &Simulation) {
     sim.with(|_, inner, now| workloads::clear(inner, now));
 }
 
-/// Every eviction meets this for so long from the beginning of the drain.
+/// Applies eviction faults until `seconds` after the drain starts.
 async fn drain_with_faults(sim: &Simulation, chances: Chances, seconds: u64) {
     sim.cluster.lock().faults.on_evictions(chances);
     drain(sim).await;

@@ -1,4 +1,4 @@
-//! The end of a night, as far as two nights must agree about it whatever happened in between.
+//! The final state of a simulation, reduced to what must be equal regardless of the faults along the way.
 
 use std::collections::BTreeSet;
 
@@ -12,35 +12,35 @@ use crate::apiserver::{ObjectKey, object};
 use crate::invariants::History;
 use crate::invariants::views::{boot_id, changes, is_cordoned};
 
-/// The end of a night.
+/// The final state of a simulation.
 #[expect(clippy::struct_excessive_bools, reason = "independent properties that are only ever compared")]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FinalState {
-    /// Phase of the record.
+    /// The phase of the Maintenance.
     pub phase: String,
     /// Its outcome.
     pub outcome: String,
-    /// Gates and reasons of the findings that it kept.
+    /// The gate, status and reason of each stored finding.
     pub findings: BTreeSet<String>,
-    /// Whether our finalizer is still on it.
+    /// Whether it still has maint's finalizer.
     pub finalizer: bool,
     /// Whether the target is cordoned.
     pub unschedulable: bool,
-    /// Keys of our annotations on the target.
+    /// The keys of maint's annotations on the target.
     pub annotations: BTreeSet<String>,
-    /// Whether the target's present boot is marked as proven.
+    /// Whether the target's current boot is marked as verified.
     pub verified: bool,
-    /// Whether every other node is as it was.
+    /// Whether all other nodes are unchanged.
     pub others_untouched: bool,
-    /// uids of the pods that were evicted.
+    /// The UIDs of the evicted pods.
     pub evicted: BTreeSet<String>,
     /// How often the target booted.
     pub boots: usize,
     /// Action pods that are left.
     pub action_pods: usize,
-    /// Kinds of messages in the record's outbox, in order.
+    /// The kinds of the notifications in the outbox, in order.
     pub outbox: Vec<String>,
-    /// Kinds of messages that were delivered; each id once.
+    /// The kinds of the delivered notifications, without duplicates.
     pub delivered: BTreeSet<String>,
 }
 
@@ -50,7 +50,7 @@ fn annotations(node: &Value) -> BTreeSet<String> {
 }
 
 impl FinalState {
-    /// What the cluster shows at the end.
+    /// Reads the final state from the cluster.
     pub(super) fn of(sim: &Simulation, history: &History) -> Self {
         let (record, inner) = (sim.record(), sim.cluster.lock());
         let status = record.as_ref().and_then(|record| record.status.clone()).unwrap_or_default();
@@ -111,7 +111,7 @@ impl SimulationResult {
         let mut lines: Vec<String> = timeline_lines(&status).collect();
         lines.push(format!("{} {} {}", status.phase, status.outcome, status.message));
         lines.extend(finding_lines(&status));
-        lines.extend(self.injected.iter().map(|(at, kind)| format!("{at} befell: {}", kind.name())));
+        lines.extend(self.injected.iter().map(|(at, kind)| format!("{at} injected: {}", kind.name())));
         lines.join("\n")
     }
 }

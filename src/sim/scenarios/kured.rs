@@ -1,7 +1,7 @@
-//! Nights in which kured reboots: one kured a node, a Service before the replicas, a window, and a report in the end.
+//! Simulations in which kured reboots the nodes, with one kured per node, a Service in front of maint, and a window.
 //!
-//! The replicas, their answers and their drivers are those of every night; kured is its double. Several nodes want a
-//! reboot, and the night is over when nothing is at work any more and the report of the window is delivered.
+//! maint runs its real code, and kured is a fake. A simulation ends when no run is active and the window report is
+//! delivered.
 
 pub mod chaos;
 mod defaults;
@@ -33,14 +33,14 @@ use crate::trace::Step;
 
 /// The nodes, each with a kured.
 pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
-/// The clients that kureds are.
+/// The client names of the kured instances.
 pub const KUREDS: [&str; 3] = ["kured-n1", "kured-n2", "kured-n3"];
-/// A night that is not at rest by then has failed.
+/// A simulation that is not at rest by then has failed.
 const LIMIT: Duration = Duration::from_secs(2 * 3600);
-/// How often it is looked whether the night is over.
+/// How often to check whether the simulation is at rest.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Somebody who wipes the lock.
+/// The client that wipes the lock.
 pub(super) const GITOPS: &str = "gitops";
 
 /// A healthy cluster with kured, changed by `prepare`. The nodes in `wants` have their sentinel from the start.
@@ -89,7 +89,7 @@ impl KuredSimulation {
         }
     }
 
-    /// All records, in the order in which they were created.
+    /// All Maintenances, in order of creation.
     #[must_use]
     pub fn records(&self) -> Vec<Maintenance> {
         let inner = self.base.cluster.lock();
@@ -102,7 +102,7 @@ impl KuredSimulation {
         found
     }
 
-    /// The record of a node that was created last.
+    /// The newest Maintenance of a node.
     #[must_use]
     pub fn record(&self, node: &str) -> Option<Maintenance> {
         self.records().into_iter().rfind(|record| record.spec.node_name == node)
@@ -121,7 +121,7 @@ impl KuredSimulation {
         self.lock().is_some_and(|text| text.contains(&format!("\"nodeID\":\"{node}\"")))
     }
 
-    /// Somebody writes kured's lock, or takes it away.
+    /// Writes or removes kured's lock as the client `by`.
     pub fn write_lock(&self, by: &str, text: Option<&str>) {
         let now = self.base.cluster.clock().now();
         let mut inner = self.base.cluster.lock();
@@ -140,7 +140,7 @@ impl KuredSimulation {
         inner.trace.push(step);
     }
 
-    /// Waits until something is so. A night that never gets there ends at its limit, and is not at rest.
+    /// Waits for a condition. If it is never met, the simulation stops unfinished at its time limit.
     pub async fn until(&self, mut condition: impl FnMut(&Self) -> bool) {
         while !condition(self) {
             sleep(Duration::from_millis(100)).await;
@@ -154,26 +154,26 @@ impl KuredSimulation {
     }
 }
 
-/// Plays one night of a scenario. Needs a tokio runtime of one thread whose time is paused.
+/// Runs a scenario. Needs a single-threaded runtime with paused time.
 pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) -> KuredResult {
     let sim = KuredSimulation::new(transport, scenario.setup(plan), plan);
     sim.base.run(scenario.run_script(&sim), |history| KuredEnd::of(&sim, history)).await
 }
 
-/// Plays the night of a seed, as [`simulate`] does.
+/// Runs a random simulation, like [`simulate`].
 pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult {
     let sim = KuredSimulation::new(transport, chaos.setup(), &chaos.plan);
     let script = sim.settle_after(super::inject::kured::run(&sim, chaos));
     sim.base.run(script, |history| KuredEnd::of(&sim, history)).await
 }
 
-/// The key of a record.
+/// The key of a Maintenance.
 #[must_use]
 pub fn record_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
 }
 
-/// Whoever shares the world with a panic goes on.
+/// Locks the world, ignoring mutex poisoning.
 fn with_world<T>(sim: &KuredSimulation, act: impl FnOnce(&mut World) -> T) -> T {
     act(&mut sim.base.world.lock().unwrap_or_else(PoisonError::into_inner))
 }

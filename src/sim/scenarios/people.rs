@@ -1,4 +1,4 @@
-//! People and programs: all that they do goes through the port that the command line uses.
+//! Simulated users and programs. They use the same port as the CLI.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::apiserver::ObjectKey;
 use crate::apiserver::object::At as _;
 use crate::clock::sleep;
 
-/// Somebody with the operator's rights.
+/// A user with operator permissions.
 pub struct Person<'a> {
     sim: &'a Simulation,
     requests: Requests<TransportCalls>,
@@ -25,7 +25,7 @@ pub struct Person<'a> {
 }
 
 impl<'a> Person<'a> {
-    /// A person, or a program.
+    /// Creates a user or a program with this client name.
     #[must_use]
     pub fn new(sim: &'a Simulation, name: &'static str) -> Self {
         let clock = Clock::simulated(sim.cluster.clock().now());
@@ -39,17 +39,17 @@ impl<'a> Person<'a> {
         OperatorCommand { by: self.name.to_owned(), at, ..OperatorCommand::default() }
     }
 
-    /// Makes the record.
+    /// Creates a manual request for the target.
     pub async fn request(&self, scope: &str, action: &str, command_waits: bool) {
         self.create_request((RECORD, TARGET), Trigger::Manual, scope, action, command_waits).await;
     }
 
-    /// Asks for another node's reboot by a pod.
+    /// Requests a reboot of any node with the pod action.
     pub async fn request_reboot(&self, record: &str, node: &str) {
         self.create_request((record, node), Trigger::Manual, "reboot", "pod", false).await;
     }
 
-    /// Makes the record as something unattended does.
+    /// Creates an unattended request for the target.
     pub async fn request_unattended(&self, scope: &str, action: &str) {
         self.create_request((RECORD, TARGET), Trigger::Unattended, scope, action, false).await;
     }
@@ -76,7 +76,7 @@ impl<'a> Person<'a> {
         self.create(&Maintenance::new(name, spec)).await;
     }
 
-    /// Creates a record; one of that name is as good.
+    /// Creates a Maintenance unless one with that name exists.
     pub(crate) async fn create(&self, record: &Maintenance) {
         loop {
             match self.requests.create(record).await {
@@ -86,12 +86,12 @@ impl<'a> Person<'a> {
         }
     }
 
-    /// Says a word in the record, until it is heard.
+    /// Writes an operator command to the target's Maintenance, retrying until it succeeds.
     pub async fn send(&self, field: Field) {
         self.send_to(RECORD, field, false).await;
     }
 
-    /// The same in any record, with `--accept` or without, unless it is gone.
+    /// Writes an operator command to any Maintenance, optionally with `--accept`. Retries while the Maintenance exists.
     pub async fn send_to(&self, record: &str, field: Field, accept: bool) {
         let command = OperatorCommand { accept, ..self.command() };
         while self.requests.send_command(record, field, &command, None).await.is_err()
@@ -101,7 +101,7 @@ impl<'a> Person<'a> {
         }
     }
 
-    /// As `kubectl cordon` does it, or `uncordon`: nothing is written where it is so already.
+    /// Acts like `kubectl cordon` or `kubectl uncordon`. Changes nothing if the node is already in that state.
     pub async fn set_cordon(&self, node: &str, on: bool) {
         let path = format!("/api/v1/nodes/{node}?fieldManager=kubectl-cordon");
         let body = json!({"spec": {"unschedulable": on.then_some(true)}});
@@ -110,7 +110,7 @@ impl<'a> Person<'a> {
         }
     }
 
-    /// Whether the cordon of a node is kubectl's.
+    /// Whether kubectl owns the node's cordon.
     #[must_use]
     pub fn has_cordoned(&self, node: &str) -> bool {
         let Some(node) = self.sim.object(&ObjectKey::node(node)) else { return false };
@@ -121,12 +121,12 @@ impl<'a> Person<'a> {
         })
     }
 
-    /// Tries `kubectl delete` on a path, once; whether that worked.
+    /// Tries `kubectl delete` on a path once. Returns whether it succeeded.
     pub async fn delete(&self, path: &str) -> bool {
         self.calls.call(http::Method::DELETE, path, BodyFormat::Json, json!({})).await.is_ok()
     }
 
-    /// Halts everything, or ends the halt.
+    /// Sets or clears the halt.
     pub async fn set_halt(&self, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());
         let halt = json!({"by": self.name, "reason": "wait", "since": since});
@@ -135,12 +135,12 @@ impl<'a> Person<'a> {
         }
     }
 
-    /// Holds the node, or releases it.
+    /// Holds or releases the target.
     pub async fn set_hold(&self, on: bool) {
         self.set_node_hold(TARGET, on).await;
     }
 
-    /// The same for any node.
+    /// Holds or releases any node.
     pub async fn set_node_hold(&self, node: &str, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());
         let hold = json!({"by": self.name, "reason": "mine", "since": since});
@@ -149,7 +149,7 @@ impl<'a> Person<'a> {
         }
     }
 
-    /// Waits for a valid go, claims the command by compare-and-swap, and says whether it was ours to run.
+    /// Waits for a valid grant and claims the command by compare-and-swap. Returns whether the claim succeeded.
     pub async fn claim(&self) -> bool {
         loop {
             sleep(Duration::from_millis(700)).await;
@@ -167,14 +167,14 @@ impl<'a> Person<'a> {
                 continue;
             }
             let version = record.metadata.resource_version.as_deref();
-            // Where somebody wrote in between, it looks again.
+            // Retry on a conflict.
             if self.requests.send_command(RECORD, Field::Claimed, &self.command(), version).await.is_ok() {
                 return true;
             }
         }
     }
 
-    /// The node goes down and comes back.
+    /// Reboots the target.
     pub fn reboot(&self) {
         let down = super::defaults::timing().reboot;
         self.sim.with(|world, inner, now| world.reboot(inner, TARGET, down, now));

@@ -1,7 +1,7 @@
-//! Where kured asks: a Service before the replicas.
+//! The Service through which kured queries the replicas.
 //!
-//! A question goes to any of them, as a Service without a look at who is there would do it: one that is dead refuses,
-//! one that stands still accepts and answers when it goes on, or never.
+//! A query goes to a random replica, regardless of readiness. A dead replica refuses the connection. A frozen one
+//! accepts it and responds only if it resumes.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -23,10 +23,10 @@ use crate::fakes::kured::settings::AlertFilter;
 use crate::faults::{Fault, FaultKind};
 use crate::random::Random;
 
-/// No address of a kured.
+/// An address that belongs to no kured pod.
 const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 42, 7, 7));
 
-/// kured's metrics cannot be had: its annotation and its address are what makes a question believed.
+/// Makes kured's metrics unreachable, so maint trusts a query based on kured's annotation and address.
 pub struct NoMetrics;
 
 impl Fetch for NoMetrics {
@@ -35,18 +35,18 @@ impl Fetch for NoMetrics {
     }
 }
 
-/// What stands between kured and the replicas.
+/// A fault between kured and the replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ResponseFault {
-    /// The question arrives this much later.
+    /// The query is delayed by this duration.
     Slow(Duration),
-    /// Accepted, and no answer ever comes; when it is over the connection breaks.
+    /// The query is accepted but gets no response. The connection breaks when the fault ends.
     Hang,
-    /// A proxy that answers by itself, a name that is not resolved, a path that is cut.
+    /// A fixed result, such as a proxy's response, a DNS failure or a network error.
     Fixed(QueryResponse),
 }
 
-/// What answers in one process.
+/// The query handler of one replica.
 struct Process {
     questions: Arc<QueryHandler<ApiQueryPort<TransportReader, TransportCalls>, NoMetrics>>,
     env: Env,
@@ -68,7 +68,7 @@ pub struct QueryService {
 }
 
 impl QueryService {
-    /// Nobody is there yet.
+    /// Creates a Service without endpoints.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, seed: u64) -> Self {
         let random = Random::new(seed ^ 0x0d00_5555);
@@ -86,7 +86,7 @@ impl QueryService {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How often each way of answering was met: answered, refused, closed.
+    /// The number of queries by outcome, such as answered, refused or closed.
     #[must_use]
     pub fn outcomes(&self) -> BTreeMap<&'static str, u64> {
         self.state().outcomes.clone()
@@ -96,24 +96,24 @@ impl QueryService {
         *self.state().outcomes.entry(what).or_default() += 1;
     }
 
-    /// Puts something between kured and the replicas, or takes it away.
+    /// Sets or clears the fault between kured and the replicas.
     pub fn fault(&self, fault: Option<ResponseFault>) {
         self.state().fault = fault;
     }
 
-    /// The next write of a node's kured after it hears `go` meets this: it is the lock.
+    /// Injects a fault into the lock write that follows the next `go` response to a node's kured.
     pub fn on_go(&self, node: &str, fault: Fault) {
         self.state().armed.insert(node.to_owned(), fault);
     }
 
-    /// Nothing stands between any more, and nothing is armed.
+    /// Clears the active fault and all armed faults.
     pub fn heal(&self) {
         let mut state = self.state();
         state.fault = None;
         state.armed.clear();
     }
 
-    /// Somebody else asks as if he were kured; what he hears is lost.
+    /// Sends a query from an address that is not kured's, and discards the response.
     pub async fn query_from_unknown_address(&self, node: &str) {
         drop(self.forward(node, Some(UNKNOWN_ADDRESS)).await);
     }
@@ -128,7 +128,7 @@ impl QueryService {
                 return QueryResponse::Refused;
             };
             let questions = Arc::clone(&process.questions);
-            // A task of the process: it stands still and dies with it.
+            // Run as a task of the replica, so that the query freezes and dies with it.
             process.env.tasks.spawn(async move { questions.respond(&node, address).await })
         };
         match running.await {
@@ -143,17 +143,17 @@ impl QueryService {
         }
     }
 
-    /// Waits as long as a trouble lasts.
+    /// Waits until the fault ends.
     async fn wait_until_cleared(&self, fault: &ResponseFault) {
         while self.state().fault.as_ref() == Some(fault) {
             sleep(Duration::from_secs(1)).await;
         }
     }
 
-    /// A replica's process answers from now on.
+    /// Adds a replica as an endpoint.
     pub(super) fn open(&self, sim: &Simulation, name: &'static str, order: Vec<usize>, env: &Env) {
         let (clock, namespace) = (env.clock.clone(), sim.settings.namespace.clone());
-        // A rotation of its own, as the service has it.
+        // The handler has its own API server rotation, as in production.
         let reader = sim.reader(name, order.clone(), &clock);
         let calls = sim.calls(name, order, &clock);
         let requests = Requests::with_calls(calls, clock.clone(), namespace.clone());
@@ -162,12 +162,12 @@ impl QueryService {
         self.state().processes.insert(name, Process { questions, env: env.clone() });
     }
 
-    /// It does not any more.
+    /// Removes a replica's endpoint.
     pub(super) fn close(&self, name: &str) {
         self.state().processes.remove(name);
     }
 
-    /// The address that a question of kured on a node comes from: its pod's, which a CNI without masquerading keeps.
+    /// The source address of kured's queries on a node. This is its pod IP, as with a CNI that does not masquerade.
     fn address(&self, node: &str) -> Option<IpAddr> {
         let inner = self.cluster.lock();
         let pod = inner.store.all("", "pods").find(|pod| {

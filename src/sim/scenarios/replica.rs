@@ -1,4 +1,4 @@
-//! Processes of the service: started, killed, stopped for a while, and started again as a Deployment would.
+//! Starts, kills, freezes and restarts maint replicas, as a Deployment would.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -21,17 +21,17 @@ use super::{Simulation, Transport, replica_pods};
 use crate::clock::sleep;
 use crate::random::{FNV_OFFSET, fnv1a};
 
-/// From the end of a process to the next one in its place.
+/// The delay before a process is restarted.
 const RESTART: Duration = Duration::from_secs(10);
-/// How long a frozen process stays so: longer than its lease, and long enough for a successor to write.
+/// How long a process stays frozen: longer than its Lease, and long enough for a successor to write.
 pub(super) const FROZEN: Duration = Duration::from_secs(75);
 
-/// The address of the receiver, which is a secret. Nobody listens there.
+/// The receiver's URL, which is a secret. Nothing connects to it.
 const ADDRESS: &str = "https://hooks.example/services/T0/B0/w9QmXy2LkP";
-/// The part of it that must be written nowhere.
+/// The part of the URL that must never be written anywhere.
 pub(super) const SECRET: &str = "w9QmXy2LkP";
 
-/// What was delivered, in order: ids and kinds of messages.
+/// A fake receiver that records the delivered notifications in order.
 #[derive(Debug, Clone, Default)]
 pub struct FakeReceiver(Arc<Mutex<ReceiverState>>);
 
@@ -43,7 +43,7 @@ struct ReceiverState {
 }
 
 impl FakeReceiver {
-    /// The kinds, in the order in which their ids first came; a second delivery of one id counts once.
+    /// The notification kinds in order of first delivery, without duplicate IDs.
     #[must_use]
     pub fn kinds(&self) -> Vec<String> {
         let mail = self.lock();
@@ -51,18 +51,18 @@ impl FakeReceiver {
         mail.delivered.iter().filter(|one| seen.insert(one.id.clone())).map(|one| one.kind.clone()).collect()
     }
 
-    /// All that was delivered, also what came twice: ids and texts.
+    /// The ID and text of every delivery, including duplicates.
     #[must_use]
     pub fn notifications(&self) -> Vec<(String, String)> {
         self.lock().delivered.iter().map(|one| (one.id.clone(), one.text.clone())).collect()
     }
 
-    /// The receiver goes away, or comes back.
+    /// Takes the receiver down or brings it back.
     pub fn set_down(&self, down: bool) {
         self.lock().down = down;
     }
 
-    /// How often a delivery found the receiver away.
+    /// How many deliveries failed because the receiver was down.
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.lock().refused
@@ -82,7 +82,7 @@ impl NotificationSender for FakeReceiver {
         let mut mail = self.lock();
         if mail.down {
             mail.refused += 1;
-            // As the real one tells of a connection that failed.
+            // The real receiver reports a failed connection in the same way.
             let error = redacted(format!("{ADDRESS}: connection refused"), &SecretString::from(ADDRESS), None);
             return Attempt::Retry { retry_after_seconds: None, error };
         }
@@ -91,7 +91,7 @@ impl NotificationSender for FakeReceiver {
     }
 }
 
-/// Starts a process; the owner is the process.
+/// Starts a process, represented by the returned `TaskOwner`.
 fn start(
     sim: &Simulation,
     name: &'static str,
@@ -101,7 +101,7 @@ fn start(
     let cluster = &sim.cluster;
     let seed = fnv1a(fnv1a(FNV_OFFSET, name.as_bytes()), &(sim.plan.seed ^ (incarnation << 32)).to_be_bytes());
     let (env, owner) = Env::simulated(cluster.clock().now(), seed);
-    // Each replica begins with another way.
+    // Each replica starts with a different API server.
     let count = cluster.lock().servers.len();
     let offset = usize::from(name != super::REPLICAS[0]);
     let order: Vec<usize> = (0..count).map(|index| (index + offset) % count).collect();
@@ -144,8 +144,7 @@ where
     env.tasks.spawn(replica.run())
 }
 
-/// Keeps a replica running for ever: when its process is killed or ends, another takes its place; one that a script
-/// stops goes on after a while.
+/// Keeps a replica running. A process that is killed or exits is restarted, and a frozen one resumes after a while.
 pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
     let stop = sim.cluster.lock().faults.stop_signal(name);
     for incarnation in 0.. {
@@ -180,7 +179,7 @@ pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
         if let Some(doors) = &sim.doors {
             doors.close(name);
         }
-        // A kill does not wait for anything; what a process that ended still had on its way ends with it.
+        // A kill is immediate, and the process's pending tasks end with it.
         owner.crash().await;
         sleep(RESTART).await;
     }

@@ -1,5 +1,4 @@
-//! The pods that replicas run in, where they run in the cluster: a process lives as long as its pod, and a new pod takes
-//! the place of one that is gone.
+//! The pods of replicas that run in the cluster. A process lives as long as its pod, and a deleted pod is replaced.
 
 use std::time::Duration;
 
@@ -10,10 +9,10 @@ use super::Simulation;
 use crate::apiserver::{Context, ObjectKey, object};
 use crate::clock::sleep;
 
-/// How often a pod is looked at.
+/// How often a pod is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A pod of maint; without a node the scheduler finds one.
+/// A maint pod. Without a node, the scheduler picks one.
 pub(super) fn pod(name: &str, node: Option<&str>) -> Value {
     let (label, value) = names::LABEL_OWN_PODS;
     let mut pod = json!({"apiVersion": "v1", "kind": "Pod",
@@ -31,7 +30,7 @@ fn key(name: &str) -> ObjectKey {
     ObjectKey::pod("maint", name)
 }
 
-/// The node of a pod that runs.
+/// The pod's node, if the pod is running.
 fn running_node(sim: &Simulation, name: &str) -> Option<String> {
     let pod = sim.object(&key(name))?;
     let node = object::text(&pod, "/spec/nodeName").to_owned();
@@ -39,8 +38,8 @@ fn running_node(sim: &Simulation, name: &str) -> Option<String> {
     (runs && !sim.with(|world, _, _| world.is_down(&node))).then_some(node)
 }
 
-/// Waits for a pod that runs, and makes one where there is none; answers its node. Nothing to wait for where replicas
-/// run outside the cluster.
+/// Waits until the pod runs, creating it if necessary, and returns its node. Returns `None` immediately if replicas run
+/// outside the cluster.
 pub(super) async fn wait_until_running(sim: &Simulation, name: &str) -> Option<String> {
     if !sim.in_cluster {
         return None;
@@ -53,7 +52,7 @@ pub(super) async fn wait_until_running(sim: &Simulation, name: &str) -> Option<S
             sim.with(|_, inner, now| {
                 let Some(kind) = inner.store.kinds().of_object(&pod(name, None)).cloned() else { return };
                 let context = Context::new(now, "kube-controller-manager");
-                // A name that is taken again meanwhile is looked at the next time.
+                // If the name was taken meanwhile, the next poll finds that pod.
                 let _taken = inner.store.create(&kind, "maint", pod(name, None), &context);
             });
         }
@@ -61,7 +60,7 @@ pub(super) async fn wait_until_running(sim: &Simulation, name: &str) -> Option<S
     }
 }
 
-/// Waits until the pod of a process does not run any more.
+/// Waits until the pod of a process stops running.
 pub(super) async fn wait_until_stopped(sim: &Simulation, name: &str) {
     if !sim.in_cluster {
         return std::future::pending().await;

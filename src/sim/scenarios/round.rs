@@ -1,9 +1,9 @@
-//! Rounds: node after node in a cluster that answers to what is done to it.
+//! Rounds: node-by-node maintenance in a cluster that reacts to it.
 //!
-//! Copies of volumes fail with their node and come back after the uncordon, a database moves its primary, the autoscaler
-//! goes blind with the metrics server. A [`Shape`] says what there is, [`inject::round`] what goes wrong. When trouble stops, the
-//! person on `duty` does what the messages advise; then every wish must come true, the cluster be whole, and every
-//! boot proven.
+//! Volume replicas fail with their node and recover after the uncordon, a database moves its primary, and the
+//! autoscaler loses its metrics. A [`Shape`] describes the cluster, and [`inject::round`] injects faults. When the
+//! faults stop, the on-call user (`duty`) follows maint's advice. Then every request must succeed, the cluster must be
+//! healthy, and every boot must be verified.
 
 mod duty;
 mod end;
@@ -27,16 +27,16 @@ use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::invariants::views::{in_flight, phase};
 
-/// Until then volumes are attached, the database has a primary, and there are metrics.
+/// The time until volumes are attached, the database has a primary, and metrics are available.
 const WARM_UP: Duration = Duration::from_secs(50);
-/// A round that is not over by then has failed.
+/// A round that has not finished by then has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
 /// Twice the default duration of the Lease.
 const TWO_LEASES: Duration = Duration::from_secs(60);
-/// How often people look.
+/// How often users poll.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Plays one round. Needs a tokio runtime of one thread whose time is paused.
+/// Runs one round. Needs a single-threaded runtime with paused time.
 pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> RoundResult {
     let script = async |sim: &Simulation| {
         let mut duty = duty::OnCall::start(sim, shape);
@@ -51,7 +51,7 @@ pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> Round
     run_with_script(transport, shape, plan, script).await
 }
 
-/// World and service live until the people are done.
+/// Runs the cluster and maint until the script finishes.
 async fn run_with_script(
     transport: Transport,
     shape: &Shape,
@@ -65,8 +65,8 @@ async fn run_with_script(
     sim.run(async { script(&sim).await }, |history| RoundEnd::of(&sim, shape, history)).await
 }
 
-/// All may be done while the last trouble still holds both replicas frozen. Somebody has to lead two durations of the Lease
-/// after that is over, not before.
+/// The work may finish while both replicas are still frozen. A leader is required only two Lease durations after they
+/// resume.
 async fn let_replicas_thaw(sim: &Simulation) {
     let lease = sim.object(&ObjectKey::new("coordination.k8s.io", "leases", "maint", "maint"));
     let renewed = lease.and_then(|lease| object::time(&lease, "/spec/renewTime"));
@@ -75,7 +75,7 @@ async fn let_replicas_thaw(sim: &Simulation) {
     }
 }
 
-/// All records that there are.
+/// All Maintenances.
 pub(super) fn records(sim: &Simulation) -> Vec<Arc<Value>> {
     sim.cluster.lock().store.all("maint.dev", "maintenances").cloned().collect()
 }
@@ -88,7 +88,7 @@ pub(super) fn node_of(record: &Value) -> &str {
     object::text(record, "/spec/nodeName")
 }
 
-/// The first node that is wanted and that no run has succeeded for.
+/// The first requested node that has no successful run.
 fn next_requested(shape: &Shape, records: &[Arc<Value>]) -> Option<&'static str> {
     let done = |node: &str| records.iter().any(|record| node_of(record) == node && phase(record) == "Succeeded");
     shape.requested.iter().copied().find(|node| !done(node))

@@ -126,21 +126,21 @@ pub struct Simulation {
     pub cluster: Arc<Cluster>,
     /// The world.
     pub world: SharedWorld,
-    /// How the service and people reach it.
+    /// How maint and users reach the cluster.
     pub transport: Transport,
-    /// What the typed shell has decoded.
+    /// The decode cache of the typed transport.
     pub(super) decoded: Arc<Decoded>,
     /// The settings of the service.
     pub settings: Arc<Settings>,
-    /// What a person has made of them, for processes that start from now on.
+    /// The settings as edited by a user. They apply to processes that start afterwards.
     pub(super) edited: Mutex<Option<Arc<Settings>>>,
-    /// What was delivered.
+    /// The notification receiver.
     pub mail: FakeReceiver,
     /// Whether the replicas run in pods of the cluster.
     pub in_cluster: bool,
     /// The plan.
     pub plan: Plan,
-    /// Where kured asks; none where nobody asks.
+    /// The listeners for kured's queries. `None` without kured.
     pub doors: Option<QueryService>,
     /// The fake kured of each node, if the setup has kured.
     pub(super) kureds: Option<Arc<Kureds<QueryService>>>,
@@ -284,13 +284,13 @@ impl Simulation {
         }
     }
 
-    /// The settings that a process reads which starts now.
+    /// The settings for a process that starts now.
     pub(super) fn current_settings(&self) -> Arc<Settings> {
         Arc::clone(self.edited.lock().unwrap_or_else(PoisonError::into_inner).as_ref().unwrap_or(&self.settings))
     }
 
-    /// Changes the world from outside. What the world itself does not tell of it is a step of its own, so that the checks
-    /// see it.
+    /// Changes the world from outside. Changes that the world does not trace get their own step, so that the invariant
+    /// checks see them.
     pub fn with<T>(&self, act: impl FnOnce(&mut World, &mut Inner, Timestamp) -> T) -> T {
         let mut world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut inner, now) = (self.cluster.lock(), self.cluster.clock().now());
@@ -304,7 +304,7 @@ impl Simulation {
         result
     }
 
-    /// An object as it is now.
+    /// The current state of an object.
     #[must_use]
     pub fn object(&self, key: &ObjectKey) -> Option<Arc<Value>> {
         self.cluster.lock().store.object(key).cloned()

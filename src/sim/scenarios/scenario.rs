@@ -1,4 +1,4 @@
-//! The scenarios: how a cluster is prepared, what people do, and what must come of it.
+//! The scenarios: the initial cluster, the user actions and the expected result.
 
 use std::future::Future;
 use std::pin::{Pin, pin};
@@ -26,13 +26,13 @@ pub(crate) type Script = for<'a> fn(&'a Simulation) -> Pin<Box<dyn Future<Output
 pub struct Scenario {
     /// Its name.
     pub name: &'static str,
-    /// Changes the cluster before the night begins.
+    /// Changes the cluster before the simulation starts.
     pub prepare: fn(&mut Inner, Timestamp),
-    /// The nodes that the replicas' pods begin on; none where they run outside the cluster.
+    /// The nodes that the replicas' pods start on. `None` runs the replicas outside the cluster.
     pub replica_nodes: Option<[&'static str; 2]>,
     /// Changes the settings.
     pub configure: fn(&mut Settings),
-    /// What people and the outside do.
+    /// The user actions and external events.
     pub(crate) script: Script,
     /// Phase and outcome at the end.
     pub ends: (&'static str, &'static str),
@@ -42,12 +42,12 @@ pub struct Scenario {
     pub evicts: bool,
     /// Whether the target is cordoned at the end.
     pub cordoned: bool,
-    /// Phases that the record goes through, in order.
+    /// The phases that the run goes through, in order.
     pub phases: &'static [&'static str],
 }
 
 impl Scenario {
-    /// Plays until the run is at rest.
+    /// Runs the script and waits until the run is at rest.
     pub async fn run_script(&self, sim: &Simulation) {
         (self.script)(sim).await;
         while !sim.is_at_rest() {
@@ -55,7 +55,7 @@ impl Scenario {
         }
     }
 
-    /// The scenario of a name.
+    /// Finds a scenario by name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         SCENARIOS.iter().chain(UNATTENDED).chain(super::DRAINS).find(|scenario| scenario.name == name)
@@ -80,14 +80,14 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
 }
 
 impl Simulation {
-    /// The record; none if it is gone.
+    /// The target's Maintenance, if it exists.
     #[must_use]
     pub fn record(&self) -> Option<Maintenance> {
         let found = self.object(&record_key(RECORD))?;
         serde_json::from_value(Value::clone(&found)).ok()
     }
 
-    /// The phase of the record; Pending without a status, empty without a record.
+    /// The phase of the Maintenance: Pending if it has no status, and empty if it does not exist.
     #[must_use]
     pub fn phase(&self) -> String {
         let found = self.object(&record_key(RECORD));
@@ -101,20 +101,20 @@ impl Simulation {
         matches!(self.phase().as_str(), "Succeeded" | "Failed" | "Cancelled")
     }
 
-    /// Waits until something is so, or the run is over. It looks often, so that what follows comes at the same point
-    /// of a run.
+    /// Waits until a condition is met or the run finishes. Polls often, so that the next step always occurs at the same
+    /// point of a run.
     pub async fn until(&self, mut condition: impl FnMut(&Self) -> bool) {
         while !condition(self) && !self.is_finished() {
             sleep(Duration::from_millis(250)).await;
         }
     }
 
-    /// Waits for one of some phases.
+    /// Waits for any of these phases.
     pub async fn until_phase(&self, phases: &[&str]) {
         self.until(|sim| phases.contains(&sim.phase().as_str())).await;
     }
 
-    /// The run is over, told, and let go of.
+    /// Whether the run has finished, its notifications are delivered, and its finalizer is removed.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
         let Some(record) = self.object(&record_key(RECORD)) else { return false };
@@ -125,7 +125,7 @@ impl Simulation {
     }
 }
 
-/// The phases of a run that goes well.
+/// The phases of a successful run.
 const ALL: &[&str] =
     &["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling", "Succeeded"];
 
@@ -160,7 +160,8 @@ pub const SCENARIOS: &[Scenario] = &[
         script: |sim| Box::pin(drain(sim)),
         ..SUCCESS
     },
-    // Nobody else could lead, and that is allowed: the pod goes last, and the run goes on where it runs again.
+    // No other replica could lead, and `allow_self` is set. The pod is evicted last, and the run continues after it
+    // restarts.
     Scenario {
         name: "alone-on-target",
         replica_nodes: Some([TARGET, TARGET]),
@@ -236,7 +237,7 @@ pub const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Unattended nights. Their end hangs on the hour, so that no chance may delay them.
+/// Unattended scenarios. Their result depends on the time of day, so random faults must not delay them.
 pub const UNATTENDED: &[Scenario] = &[
     Scenario {
         name: "window-opens",
@@ -260,13 +261,13 @@ pub const UNATTENDED: &[Scenario] = &[
     },
 ];
 
-/// Mode auto and a window of Mondays, as the day of every night is.
+/// Sets auto mode and a Monday window. Every simulation starts on a Monday.
 pub(crate) fn window(settings: &mut Settings, start: &str, end: &str) {
     let text = format!(
         "windows = [{{ name = \"night\", days = [\"mon\"], start = \"{start}\", end = \"{end}\", zone = \"UTC\" }}]"
     );
     settings.mode = Mode::Auto;
-    // A window that cannot be read is none, and the scenario does not end as it must.
+    // A parse error leaves no window, which makes the scenario fail.
     settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();
 }
 
@@ -274,7 +275,8 @@ async fn request_unattended(sim: &Simulation) {
     Person::new(sim, "wish").request_unattended("reboot", "pod").await;
 }
 
-/// A pod on the target whose budget lets nothing go: its operator would lift it, and does not.
+/// Adds a pod on the target whose budget allows no eviction. Its operator is expected to lift the budget but never
+/// does.
 pub(crate) fn add_blocked_database(inner: &mut Inner, now: Timestamp) {
     let labels = json!({"app": "stubborn", "cnpg.io/cluster": "stubborn"});
     inner.store.seed(
@@ -292,7 +294,7 @@ pub(crate) fn add_blocked_database(inner: &mut Inner, now: Timestamp) {
     );
 }
 
-/// The budget of the stubborn pod lets it go.
+/// Changes the blocked pod's budget to allow its eviction.
 pub(crate) fn unblock_pod(sim: &Simulation) {
     sim.with(|_, inner, _| {
         let key = crate::apiserver::ObjectKey::new("policy", "poddisruptionbudgets", "default", "stubborn");
@@ -303,7 +305,7 @@ pub(crate) fn unblock_pod(sim: &Simulation) {
     });
 }
 
-/// Whether of all pods that must go only the stubborn one is left on the target.
+/// Whether the blocked pod is the only pod left to evict on the target.
 fn only_blocked_pod_remains(sim: &Simulation) -> bool {
     let inner = sim.cluster.lock();
     let movable = inner.store.all("", "pods").filter(|pod| {
@@ -314,7 +316,7 @@ fn only_blocked_pod_remains(sim: &Simulation) -> bool {
     movable.map(|pod| object::name(pod).to_owned()).eq(["stubborn-0".to_owned()])
 }
 
-/// Whether the record says that a person shall act.
+/// Whether the run has committed, so that the user may act.
 fn is_committed(sim: &Simulation) -> bool {
     sim.object(&record_key(RECORD)).is_some_and(|record| record.at("/status/committedAt").is_some())
 }
@@ -362,7 +364,7 @@ async fn halted(sim: &Simulation) {
     drain(sim).await;
     sim.until(only_blocked_pod_remains).await;
     person.set_halt(true).await;
-    // Longer than the drain's deadline: it waits too.
+    // Longer than the drain timeout, which is paused during a halt.
     sleep(Duration::from_secs(120)).await;
     unblock_pod(sim);
     sleep(Duration::from_secs(15)).await;

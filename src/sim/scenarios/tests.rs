@@ -1,4 +1,4 @@
-//! Nights.
+//! Tests that run whole simulations.
 
 mod crashes;
 mod drain_speed;
@@ -26,22 +26,22 @@ use crate::invariants::{History, Violation};
 use crate::random::Random;
 use crate::sample;
 
-/// Plays a night with the real client, in a runtime of its own.
+/// Runs a simulation with the real client in its own runtime.
 fn run_scenario(scenario: &Scenario, plan: &Plan) -> SimulationResult {
     run_scenario_with(Transport::Api, scenario, plan)
 }
 
-/// Plays a night in a shell.
+/// Runs a simulation with the given transport.
 fn run_scenario_with(transport: Transport, scenario: &Scenario, plan: &Plan) -> SimulationResult {
     sample::block_on(simulate(transport, scenario, plan))
 }
 
-/// What a person asks for by an environment variable; what is no number is an error, or another night would be played.
+/// Reads a number from an environment variable. Panics on an invalid value instead of running a different simulation.
 fn env_number(variable: &str, default: u64) -> u64 {
     std::env::var(variable).map_or(default, |text| text.parse().expect("a number"))
 }
 
-/// What a person would read of the record.
+/// A readable summary of the run.
 fn details(result: &SimulationResult) -> String {
     result.details()
 }

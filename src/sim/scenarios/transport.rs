@@ -1,4 +1,4 @@
-//! How a night's replicas and people reach the cluster: through the real client, or through typed ports.
+//! How replicas and users reach the simulated cluster: through the real client or through typed ports.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,16 +21,16 @@ use crate::apiserver::http::Cluster;
 use crate::fakes::alertmanager::Alertmanager;
 use crate::typed::{ApiEndpoints, TypedCalls, TypedLease, TypedReader, TypedRecords, TypedServers, TypedWatches};
 
-/// What lies between the service and the cluster.
+/// The transport between maint and the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transport {
     /// The real `kube::Client`, HTTP and JSON.
     Api,
-    /// The engine's ports on the store itself: for the mass of nights.
+    /// The engine's ports implemented directly on the store, for large batches.
     Typed,
 }
 
-/// All that a replica reaches the cluster by.
+/// All ports through which a replica reaches the cluster.
 pub(super) struct Connection<O, F, R, L> {
     pub(super) ports: Ports<O, F, R>,
     pub(super) lease: L,
@@ -49,13 +49,13 @@ impl Servers for SimServers {
     type Client = kube::Client;
 
     fn client(&self, address: &str, _: Option<&str>) -> Result<kube::Client, ClientError> {
-        // Nobody listens at any other address.
+        // Any other address is unreachable.
         let server = self.cluster.server_at(address).unwrap_or(usize::MAX);
         Ok(self.cluster.client(server, self.client))
     }
 }
 
-/// A connection of the real client.
+/// A connection through the real client.
 pub(super) fn api(
     sim: &Simulation,
     name: &'static str,
@@ -85,7 +85,7 @@ fn client_source(cluster: Arc<Cluster>, server: usize, name: &'static str) -> Cl
     Box::new(move || Ok(cluster.client(server, name)))
 }
 
-/// Posts Events in the name of a replica.
+/// Posts Events on behalf of a replica.
 fn events(calls: impl Calls + 'static, sim: &Simulation, name: &str, clock: &Clock) -> Arc<dyn EventSink> {
     let requests = Requests::with_calls(calls, clock.clone(), sim.settings.namespace.clone());
     Arc::new(EventPoster { requests, instance: name.to_owned() })
@@ -116,7 +116,7 @@ pub(super) fn typed(
     }
 }
 
-/// Calls of either shell.
+/// `Calls` over either transport.
 #[derive(Clone)]
 pub(super) enum TransportCalls {
     Api(KubeCalls),
@@ -139,7 +139,7 @@ impl Calls for TransportCalls {
     }
 }
 
-/// Lists of either shell.
+/// A `Reader` over either transport.
 pub(super) enum TransportReader {
     Api(KubeReader),
     Typed(TypedReader),
@@ -159,7 +159,7 @@ impl Simulation {
         Failover::client(order.iter().map(|server| self.cluster.client(*server, name)).collect())
     }
 
-    /// Calls of somebody by this name, through these API servers in turn.
+    /// Calls for the named client, which fail over between these API servers.
     pub(super) fn calls(&self, name: &'static str, order: Vec<usize>, clock: &Clock) -> TransportCalls {
         match self.transport {
             Transport::Api => TransportCalls::Api(KubeCalls::new(self.failover(name, &order), clock.clone())),
@@ -171,7 +171,7 @@ impl Simulation {
             ))),
         }
     }
-    /// Lists for somebody by this name, through these API servers in turn.
+    /// A reader for the named client, which fails over between these API servers.
     pub(super) fn reader(&self, name: &'static str, order: Vec<usize>, clock: &Clock) -> TransportReader {
         match self.transport {
             Transport::Api => TransportReader::Api(KubeReader::new(self.failover(name, &order), clock.clone())),

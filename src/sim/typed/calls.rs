@@ -1,4 +1,4 @@
-//! Requests with documents: writes, reads of one object, and lists that are read seldom.
+//! Requests with JSON documents: writes, reads of one object, and infrequent lists.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::apiserver::request::Request;
 use crate::apiserver::{EvictionRefused, StatusError};
 use crate::trace::Step;
 
-/// A request whose body is a document, answered with one.
+/// A request whose body and response are JSON documents.
 pub(super) struct DocumentRequest<'a>(pub(super) &'a Request);
 
 impl DocumentRequest<'_> {
@@ -34,11 +34,11 @@ impl DocumentRequest<'_> {
         };
         match done {
             Ok(Dispatched::Object(code, object)) => (code, Ok((code, object))),
-            // Nobody reads the details of a success.
+            // No caller reads the details of a success.
             Ok(Dispatched::Success(code, _)) => (code, Ok((code, Arc::new(Value::Null)))),
             Ok(Dispatched::List(kind, listing)) => (200, Ok((200, Arc::new(dispatch::list_document(&kind, &listing))))),
             Ok(Dispatched::Watch(_)) => {
-                let refused = StatusError::new(405, "MethodNotAllowed", "watches have a port of their own");
+                let refused = StatusError::new(405, "MethodNotAllowed", "watches use a separate port");
                 (405, Err(refused.into()))
             }
             Err(refused) => (refused.error.code(), Err(refused)),
@@ -47,7 +47,7 @@ impl DocumentRequest<'_> {
 }
 
 impl ServerCall for DocumentRequest<'_> {
-    /// Code and document.
+    /// The status code and the document.
     type Response = Result<(u16, Arc<Value>), EvictionRefused>;
 
     fn is_mutating(&self) -> bool {
@@ -86,32 +86,32 @@ impl ServerCall for DocumentRequest<'_> {
     }
 }
 
-/// A refusal as the real client gets it.
+/// Converts a refusal to the response that the real client receives.
 fn refused(refusal: &StatusError) -> Reply {
     let document = refusal.body();
     Reply {
         code: refusal.code(),
         retry_after_seconds: refusal.retry_after().and_then(|seconds| seconds.try_into().ok()),
-        // The plain text of an answer that is no document ends its line.
+        // A plain text response ends with a newline.
         text: if document.is_some() { String::new() } else { format!("{refusal}\n") },
         document: document.map(Arc::new),
     }
 }
 
-/// What the engine makes of a refusal.
+/// Converts a refusal to the engine's error.
 pub(super) fn write_error(refusal: &StatusError) -> WriteError {
     match refused(refusal).into_document() {
         Err(error) => error,
-        Ok(_) => WriteError::Server("a refusal with the code of a success".to_owned()),
+        Ok(_) => WriteError::Server("a refusal has a success status code".to_owned()),
     }
 }
 
-/// Fenced writes, requests of people, reports and Events.
+/// Sends fenced writes, user requests, reports and Events.
 #[derive(Clone)]
 pub struct TypedCalls(ApiEndpoints);
 
 impl TypedCalls {
-    /// Calls by these ways.
+    /// Creates a client for these endpoints.
     #[must_use]
     pub const fn new(endpoints: ApiEndpoints) -> Self {
         Self(endpoints)

@@ -1,4 +1,4 @@
-//! What was decoded already: an object that did not change is not decoded twice.
+//! A cache that avoids decoding an unchanged object twice.
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
@@ -12,14 +12,14 @@ use serde_json::Value;
 
 use super::reader::List;
 
-/// A list: its source, what it is decoded to, its namespace (empty for all) and its labels (empty for all). One node's
-/// objects after another's are a change of the same list, so that what is kept does not grow with the nodes asked for.
+/// The key of a list: its source, decoded type, namespace and label selector (each empty for all). Lists for different
+/// nodes share a key, so that the cache does not grow with the number of nodes.
 type ListKey = (SourceId, TypeId, String, String);
-/// The objects of a list when it was last read, and what they say.
+/// The objects of a list at its last read, with their facts.
 type CachedList<S> = Vec<(Arc<Value>, Item<S>)>;
 
-/// The last state of every list and record, with its facts. A stored object never changes, so that the same object is
-/// the same resourceVersion; all replicas of a night share what is decoded.
+/// The last state of every list and Maintenance, decoded. Stored objects are immutable, so the same pointer means the
+/// same resourceVersion. All replicas of a simulation share the cache.
 #[derive(Debug, Default)]
 pub struct Decoded(Mutex<Inner>);
 
@@ -54,7 +54,7 @@ impl Decoded {
                     cached.push(same);
                     continue;
                 }
-                // Both lists are in the order of names: what was before this object is gone or has changed.
+                // Both lists are sorted by name, so earlier entries were deleted or changed.
                 while before.next_if(|(old, _)| sort_key(old) < sort_key(&object)).is_some() {}
                 let known = before.next_if(|(old, _)| sort_key(old) == sort_key(&object));
                 let item = match known {
@@ -72,7 +72,7 @@ impl Decoded {
         })
     }
 
-    /// The record that an object is.
+    /// Decodes a Maintenance.
     pub(super) fn record(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
         let name = crate::apiserver::object::name(object);
         self.with(|inner| {

@@ -1,4 +1,4 @@
-//! The Lease.
+//! The Lease store of the typed transport.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -16,7 +16,7 @@ use crate::apiserver::StatusError;
 use crate::apiserver::http::Cluster;
 use crate::apiserver::request::Request;
 
-/// The Lease `maint`, by several ways. One way is kept until an attempt fails.
+/// The Lease `maint`. One endpoint is used until an attempt fails.
 pub struct TypedLease {
     cluster: Arc<Cluster>,
     client: &'static str,
@@ -28,12 +28,12 @@ pub struct TypedLease {
 #[derive(Default)]
 struct Current {
     index: usize,
-    /// Metadata of the Lease as last seen: a write must not strip what others put there.
+    /// The last observed metadata. A write must preserve what other clients added.
     metadata: ObjectMeta,
 }
 
 impl TypedLease {
-    /// The Lease of a namespace, through these API servers in turn.
+    /// Creates a store for the Lease in a namespace, which fails over between these API servers.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, client: &'static str, order: Vec<usize>, namespace: &str) -> Self {
         Self { cluster, client, order, namespace: namespace.to_owned(), current: Mutex::default() }
@@ -57,7 +57,7 @@ impl TypedLease {
             request.document = Some(Arc::new(document));
         }
         let server = self.order.get(self.lock().index).copied();
-        let server = server.ok_or_else(|| LeaseResponse::Failed("no way to the API is known".to_owned()))?;
+        let server = server.ok_or_else(|| LeaseResponse::Failed("no API endpoint is known".to_owned()))?;
         match send_to(&self.cluster, server, self.client, &DocumentRequest(&request)).await {
             Ok(Ok((_, found))) => Ok(found),
             Ok(Err(refused)) => Err(response_of(&refused.error)),
@@ -92,12 +92,12 @@ fn response_of(refusal: &StatusError) -> LeaseResponse {
     }
 }
 
-/// As the real client sends it.
+/// The path suffix that the real client sends.
 fn name() -> String {
     format!("/{}", names::LEASE)
 }
 
-/// As the real client sends it.
+/// The query string that the real client sends.
 fn query() -> String {
     format!("&fieldManager={}", names::FIELD_MANAGER)
 }
@@ -106,7 +106,7 @@ impl LeaseStore for TypedLease {
     async fn get(&self) -> LeaseResponse {
         let found = self.send("GET", &name(), "", None).await;
         match self.decode(found) {
-            LeaseResponse::Conflict => LeaseResponse::Failed("409 of a read".to_owned()),
+            LeaseResponse::Conflict => LeaseResponse::Failed("unexpected HTTP 409 on a read".to_owned()),
             response => response,
         }
     }

@@ -1,4 +1,4 @@
-//! Lists, as facts.
+//! Reads lists and decodes them to facts.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub struct TypedReader {
 }
 
 impl TypedReader {
-    /// A reader by these ways, with what was decoded already.
+    /// Creates a reader with these endpoints and this decode cache.
     #[must_use]
     pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
         Self { endpoints, decoded }
@@ -45,12 +45,15 @@ impl Reader for TypedReader {
             }
             Ok(Ok(Err(refusal))) => Err(read_error(request.spec, &refusal)),
             Ok(Err(error)) => Err(ReadError::Transport(error)),
-            Err(timeout) => Err(ReadError::Timeout(format!("no answer within {} s", timeout.limit.as_secs()))),
+            Err(timeout) => Err(ReadError::Timeout(format!(
+                "no response within {}",
+                maint_core::text::duration(timeout.limit.as_secs())
+            ))),
         }
     }
 }
 
-/// What the engine makes of a refusal: a kind that is not there is absent, unless it is built in.
+/// Converts a refusal to the engine's error. A missing kind is absent unless it is built in.
 fn read_error(spec: &SourceSpec, refusal: &StatusError) -> ReadError {
     let (code, text) = match refusal {
         StatusError::UnknownPath if !spec.built_in => return ReadError::Absent,
@@ -83,7 +86,7 @@ pub(super) struct List<'a> {
 }
 
 impl List<'_> {
-    /// The request that this stands for, for those who judge requests.
+    /// The equivalent HTTP request, for admission checks.
     fn request(&self) -> Request {
         let SourceSpec { group, version, resource, .. } = self.spec;
         let base = if group.is_empty() { format!("/api/{version}") } else { format!("/apis/{group}/{version}") };

@@ -1,4 +1,4 @@
-//! Records, each decoded once a change.
+//! Reads Maintenances, decoding each once per change.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use super::reader::List;
 use super::{ApiEndpoints, Decoded, TypedCalls};
 use crate::apiserver::object;
 
-/// Not over, as the real reader of records asks for them.
+/// The field selector for unfinished runs, as the real client sends it.
 const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
 
-/// Reads records, and writes wishes down.
+/// Reads Maintenances and creates reboot requests.
 #[derive(Clone)]
 pub struct TypedRecords {
     endpoints: ApiEndpoints,
@@ -24,7 +24,7 @@ pub struct TypedRecords {
 }
 
 impl TypedRecords {
-    /// A reader by these ways, with what was decoded already.
+    /// Creates a reader with these endpoints and this decode cache.
     #[must_use]
     pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
         Self { endpoints, decoded }
@@ -61,7 +61,7 @@ impl Records for TypedRecords {
             match self.decoded.record(found) {
                 Ok(record) => records.push(record),
                 Err(error) => {
-                    tracing::error!(record = object::name(found), %error, "left out a record that cannot be understood");
+                    tracing::error!(record = object::name(found), %error, "skipped a malformed Maintenance");
                 }
             }
         }

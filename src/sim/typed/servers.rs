@@ -1,4 +1,4 @@
-//! Single API servers: readiness, and the cells of the matrix.
+//! Probes of individual API servers: readiness and the paths of the matrix.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub struct TypedServers {
 }
 
 impl TypedServers {
-    /// The API servers of a cluster, for a client of this name.
+    /// Creates the lookup for the named client.
     #[must_use]
     pub const fn new(cluster: Arc<Cluster>, client: &'static str) -> Self {
         Self { cluster, client }
@@ -36,7 +36,7 @@ impl Servers for TypedServers {
     type Client = TypedServer;
 
     fn client(&self, address: &str, _: Option<&str>) -> Result<TypedServer, ClientError> {
-        // Nobody listens at any other address.
+        // Any other address is unreachable.
         let server = self.cluster.server_at(address).unwrap_or(usize::MAX);
         Ok(TypedServer { cluster: Arc::clone(&self.cluster), client: self.client, server })
     }
@@ -99,7 +99,7 @@ impl ServerCall for ProbeRequest<'_> {
             Self::Readyz => inner.readyz(passage.server),
             Self::FreshDial(node) => inner.proxied(passage.server, node, UNSERVED_PATH, true),
             Self::Healthz(node) => inner.proxied(passage.server, node, "healthz", false),
-            // These kubelets keep no logs, and say so.
+            // The fake kubelets have no logs and respond accordingly.
             Self::PodLog(node, _) => inner.proxied(passage.server, node, "containerLogs", false),
         };
         trace_read(inner, passage, probe_name(self), response.code, at);

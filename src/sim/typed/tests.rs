@@ -1,4 +1,4 @@
-//! The typed ports answer as the real client does, under every fault.
+//! The typed ports respond like the real client under every fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::cluster::fixture;
 use crate::faults::Fault;
 use crate::trace::Step;
 
-/// A cluster with three servers, at the beginning of a night.
+/// A cluster with three servers at the start of a simulation.
 fn cluster() -> (Arc<Cluster>, Clock) {
     let start = "2026-11-30T02:00:00Z".parse().expect("a time");
     let clock = crate::clock::Clock::starting_at(start);
@@ -50,7 +50,7 @@ impl Servers for KubeServers {
     }
 }
 
-/// Everything that can be observed, through the typed ports and through the real client.
+/// Observes all sources through the typed ports and through the real client.
 async fn observed(cluster: &Arc<Cluster>, clock: &Clock) -> (Facts, Facts) {
     let settings = Arc::new(Settings::default());
     let expected =
@@ -66,7 +66,7 @@ async fn observed(cluster: &Arc<Cluster>, clock: &Clock) -> (Facts, Facts) {
     tokio::join!(typed.observe(&expected), real.observe(&expected))
 }
 
-/// What broke has other words in the real client.
+/// Formats facts without the prefix that the real client adds to transport errors.
 fn text(facts: &Facts) -> String {
     format!("{facts:#?}").replace("ServiceError: ", "")
 }
@@ -77,7 +77,7 @@ async fn every_source_matches_the_real_client() {
     let rows: [(&str, Change); 6] = [
         ("healthy", |_| {}),
         ("a server is down", |inner| inner.servers[1].cut = crate::apiserver::http::Cut::Refuse),
-        ("a server says nothing", |inner| inner.servers[2].cut = crate::apiserver::http::Cut::Hang),
+        ("a server hangs", |inner| inner.servers[2].cut = crate::apiserver::http::Cut::Hang),
         ("a server is not ready", |inner| inner.servers[1].ready = false),
         ("a path is cut", |inner| {
             inner.paths.insert((1, "n3".to_owned()), KubeletPath::Cut);
@@ -95,7 +95,7 @@ async fn every_source_matches_the_real_client() {
     }
 }
 
-/// kured on two nodes, a pod of ours, and a stranger in each of their namespaces.
+/// Creates kured pods on two nodes, a maint pod, and an unrelated pod in each of their namespaces.
 fn seed_kured_and_maint_pods(inner: &mut Inner) {
     let at = "2026-11-30T02:00:00Z".parse().expect("a time");
     let daemon_set = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
@@ -145,7 +145,7 @@ async fn reads_match_the_real_client() {
         let path = if kind == "Maintenance" { RECORDS } else { REPORTS };
         let object = json!({"apiVersion": "maint.dev/v1alpha1", "kind": kind, "metadata": {"name": name},
             "spec": {"nodeName": "n1", "kind": "window"}});
-        calls.call(Method::POST, path, BodyFormat::Json, object).await.expect("it is made");
+        calls.call(Method::POST, path, BodyFormat::Json, object).await.expect("created");
     }
     let paths = [
         RECORDS.to_owned(),
@@ -165,7 +165,7 @@ async fn reads_match_the_real_client() {
             let found = [calls.read(path).await, TypedCalls::new(endpoints(&cluster, &clock)).read(path).await];
             let found = found.map(|read| match read {
                 Ok(document) => Ok(Value::clone(&document)),
-                // What broke has other words in the real client.
+                // The real client adds a prefix to transport errors.
                 Err(WriteError::NotRead(why)) => Err(WriteError::NotRead(why.replace("ServiceError: ", ""))),
                 Err(error) => Err(error),
             });
@@ -249,14 +249,14 @@ async fn object_is_decoded_once_per_change() {
     }
 }
 
-/// What a write came to: its error without what the transport calls itself, the trace's last step, and the count.
+/// The result of a write without transport-specific error text, the last trace step, and the write count.
 type Outcome = (Result<Value, WriteError>, Option<String>, u64);
 
 async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> Outcome {
     let (method, path, form, body) = write;
     let response = calls.call(method.clone(), path, *form, body.clone()).await;
     let response = match response {
-        // The typed shell gives no details of a success.
+        // The typed transport returns no details of a success.
         Ok(found) if object::text(&found, "/kind") == "Status" => Ok(Value::Null),
         Ok(found) => Ok(Value::clone(&found)),
         Err(WriteError::Transport(_)) => Err(WriteError::Transport(String::new())),
@@ -269,7 +269,7 @@ async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> O
 
 type Write = (Method, String, BodyFormat, Value);
 
-/// Writes of every kind, and how a real API server refuses them.
+/// Writes of every kind, including those that an API server refuses.
 fn all_writes() -> Vec<(&'static str, Write)> {
     let node = |name: &str| format!("/api/v1/nodes/{name}?fieldManager=maint");
     let cordon = |version: Option<&str>| {
@@ -307,12 +307,9 @@ fn all_writes() -> Vec<(&'static str, Write)> {
             "a free lock",
             (Method::PATCH, lock("open"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"}))),
         ),
+        ("a released lock", (Method::PATCH, lock("agent"), BodyFormat::Patch, set(Some("a"), json!({"op": "remove"})))),
         (
-            "a lock given back",
-            (Method::PATCH, lock("agent"), BodyFormat::Patch, set(Some("a"), json!({"op": "remove"}))),
-        ),
-        (
-            "another's lock",
+            "a foreign lock",
             (Method::PATCH, lock("agent"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"}))),
         ),
         ("no such lock", (Method::PATCH, lock("x"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"})))),
@@ -331,7 +328,7 @@ fn all_writes() -> Vec<(&'static str, Write)> {
     ]
 }
 
-/// Adds a pod whose budget lets nobody go, a DaemonSet with an annotation that is a lock, and one that has others only.
+/// Adds a pod whose budget allows no eviction, a DaemonSet with a lock annotation, and one with only other annotations.
 fn guard_a_pod(inner: &mut Inner) {
     let at = "2026-11-30T02:00:00Z".parse().expect("a time");
     inner.store.edit(&ObjectKey::new("apps", "daemonsets", "kube-system", "agent"), |agent| {
@@ -412,7 +409,7 @@ async fn watches_match_the_real_client() {
             cluster.lock().store.edit(&ObjectKey::node("n3"), |node| object::annotate(node, "not", "watched"));
             cluster.lock().store.edit(&agent, |agent| object::annotate(agent, "lock", "n1"));
             let started = clock.now();
-            let all: Vec<_> = changes.map(|change| change.expect("whole")).collect().await;
+            let all: Vec<_> = changes.map(|change| change.expect("no error")).collect().await;
             assert_eq!(clock.now().duration_since(started).as_secs(), 40, "the server ends it");
             received.push(all);
         }

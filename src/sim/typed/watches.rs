@@ -1,4 +1,4 @@
-//! Watches that wake.
+//! The watches of the typed transport.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::apiserver::watch::{WatchRequest, WatchStream};
 pub struct TypedWatches(ApiEndpoints);
 
 impl TypedWatches {
-    /// Watches by these ways.
+    /// Creates a watch client for these endpoints.
     #[must_use]
     pub const fn new(endpoints: ApiEndpoints) -> Self {
         Self(endpoints)
@@ -34,7 +34,7 @@ impl Watches for TypedWatches {
         Box::pin(async move {
             let opened =
                 endpoints.send_with(&opening, |server, response| response.map(|opened| (server, opened))).await?;
-            let (server, (request, stream)) = opened.map_err(|refusal| format!("answer {}", refusal.code()))?;
+            let (server, (request, stream)) = opened.map_err(|refusal| format!("HTTP {}", refusal.code()))?;
             let changes: WatchEvents =
                 Box::pin(Typed(WatchStream::new(Arc::clone(&endpoints.cluster), server, stream, request)));
             Ok(changes)
@@ -54,7 +54,7 @@ impl Stream for Typed {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(None) => return Poll::Ready(None),
                 Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(error.to_string()))),
-                // What names no object, such as an error, tells nothing.
+                // Skip events that name no object, such as errors.
                 Poll::Ready(Some(Ok((kind, object)))) => {
                     if let Some(changed) = WatchEvent::of(&object, kind == "DELETED") {
                         return Poll::Ready(Some(Ok(changed)));
@@ -65,7 +65,7 @@ impl Stream for Typed {
     }
 }
 
-/// A watch to be opened.
+/// A request to open a watch.
 struct OpenWatch {
     watched: WatchTarget,
     limit: Duration,
@@ -113,7 +113,7 @@ impl OpenWatch {
 }
 
 impl ServerCall for OpenWatch {
-    /// What to watch, and the number of the server's streams.
+    /// What to watch, and the server's stream number.
     type Response = Result<(WatchRequest, u64), StatusError>;
 
     fn is_mutating(&self) -> bool {

@@ -1,4 +1,4 @@
-//! The bench of maint's drain and matrix on a real control plane: one cluster for all cells, one cell at a time.
+//! Benchmarks maint's drain and matrix on a real control plane. All cells share one cluster and run one at a time.
 
 #![allow(
     clippy::disallowed_methods,
@@ -6,7 +6,7 @@
     clippy::print_stderr,
     clippy::unused_self,
     clippy::unused_async,
-    reason = "real processes need real time; a harness talks; its verbs read alike"
+    reason = "the harness drives real processes in real time, prints its progress and keeps its methods uniform"
 )]
 
 mod matrix;
@@ -28,7 +28,7 @@ use harness::wait::Limit;
 
 type Run = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
 
-/// Three rounds of both sides with 250 pods take some eight minutes.
+/// Three rounds of both sides with 250 pods take about eight minutes.
 const CELL: Limit = Limit::seconds("cell", 1800);
 
 fn main() -> ExitCode {
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
         .collect();
     trials.push(trial(&cluster, "growth".to_string(), true, |c| Box::pin(memory::growth(c))));
     trials.push(trial(&cluster, "matrix-3x1000".to_string(), true, |c| Box::pin(matrix::thousand_nodes(c))));
-    // Last, since nothing is left to be put back: a reset would take longer than the end of the cluster.
+    // Runs last and without a reset, which would take longer than shutting the cluster down.
     trials.push(trial(&cluster, "large-cluster".to_string(), false, |c| Box::pin(memory::large_cluster(c))));
     trials::run(arguments, &cluster, trials, || {})
 }
@@ -56,7 +56,7 @@ fn trial(cluster: &Shared, name: String, reset: bool, run: impl Fn(Arc<Cluster>)
                 .await
                 .unwrap_or_else(|_| Err(anyhow!("limit `{}` of {} s reached", CELL.name, CELL.duration.as_secs())))
         });
-        // Also after a failure: else the next trial takes the holder of an old Lease for its leader.
+        // Reset after a failure too, or the next trial would mistake the holder of an old Lease for its leader.
         let again = cluster.clone();
         let reset = if reset { cluster.run_inside(async move { again.reset().await }).flatten() } else { Ok(()) };
         result.flatten().and(reset.context("reset")).map_err(|error| Failed::from(format!("{error:#}")))

@@ -1,4 +1,4 @@
-//! `maint matrix` on three API servers and 1,000 nodes: time, memory and requests in flight.
+//! Measures the time, memory and concurrent requests of `maint matrix` with three API servers and 1,000 nodes.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -14,14 +14,14 @@ use crate::harness::net::NODES;
 use crate::harness::wait::Limit;
 use crate::harness::{Cluster, kwok};
 
-/// What is promised of a cold sweep, in seconds.
+/// The target duration of a cold sweep in seconds.
 const TARGET_SECONDS: f64 = 30.0;
-/// Probes at a time for each API server.
+/// The number of concurrent probes per API server.
 const IN_FLIGHT: usize = 12;
 const SAMPLE_EVERY: Duration = Duration::from_millis(50);
 const CHECK: Limit = Limit::seconds("check", 300);
 
-/// One sweep while no API server has a connection to a kubelet, and one more that is judged by the gate.
+/// Runs one sweep while no API server is connected to a kubelet, then another through the gate.
 pub async fn thousand_nodes(cluster: Arc<Cluster>) -> Result<()> {
     let measured = async {
         let _kwok = kwok::start(&cluster).await?;
@@ -40,7 +40,7 @@ fn maint(cluster: &Cluster, arguments: &[&str]) -> Result<Command> {
 
 async fn sweep(cluster: &Cluster) -> Result<()> {
     let start = Instant::now();
-    // A watch stays after its sweep, so that what it took can still be read.
+    // With --watch the process outlives its sweep, so its resource usage can still be read.
     let mut child = cluster.spawn_in_hub(maint(cluster, &["matrix", "--watch", "--every", "1h"])?).await?;
     let id = child.id().context("maint has ended")?;
     let mut lines = BufReader::new(child.stdout.take().context("no output")?).lines();
@@ -54,7 +54,7 @@ async fn sweep(cluster: &Cluster) -> Result<()> {
     let seconds = start.elapsed().as_secs_f64();
     let report: Value = serde_json::from_str(&line)?;
     ensure!(report["counts"]["green"] == 3_000, "{}: {}", report["counts"], report["suspects"][0]["what"]);
-    // Each request has a connection of its own; the sockets that stay are no probes.
+    // Each probe has its own connection. Sockets that stay open are not probes.
     let in_flight = peak.saturating_sub(sockets(id)?);
     println!("\nfigure matrix.3x1000.seconds {seconds:.1} s");
     println!("figure matrix.3x1000.cpu_s {:.1} s", cpu::of_process(id)?);
@@ -73,14 +73,15 @@ fn sockets(id: u32) -> Result<usize> {
     Ok(open.filter(|target| target.to_string_lossy().starts_with("socket:")).count())
 }
 
-/// However long the sweep takes, nothing that the gate reads is stale after it.
+/// Checks that the gate's facts are not stale after a long sweep.
 async fn gate(cluster: &Cluster) -> Result<()> {
     let start = Instant::now();
     let output = cluster.run_in_hub(maint(cluster, &["check"])?, CHECK).await?;
     println!("figure matrix.3x1000.check_seconds {:.1} s", start.elapsed().as_secs_f64());
     let report: Value = serde_json::from_slice(&output.stdout)?;
     let mut findings = report["nodes"][0]["findings"].as_array().into_iter().flatten();
-    let finding = findings.find(|finding| finding["id"] == "kubelet-reachability").context("the gate was not asked")?;
+    let finding =
+        findings.find(|finding| finding["id"] == "kubelet-reachability").context("the gate was not evaluated")?;
     ensure!(finding["status"] == "pass" && finding.to_string().contains("all 3000 paths"), "{finding}");
     Ok(())
 }

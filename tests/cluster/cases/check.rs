@@ -1,5 +1,5 @@
-//! The real `maint check` and `maint matrix` on the real cluster: healthy, one thing broken at a time, and one thing that
-//! cannot be read.
+//! Runs `maint check` and `maint matrix` against a real cluster that is healthy, has one fault, or has one unreadable
+//! source.
 
 mod blocked;
 mod clear;
@@ -19,7 +19,7 @@ use super::Case;
 use crate::harness::Cluster;
 use crate::harness::wait::Limit;
 
-/// The longest is a hanging list beside a hanging path: 15 s and 12 s.
+/// The slowest case has a hanging list (15s) and a hanging path (12s).
 const MAINT: Limit = Limit::seconds("maint", 60);
 
 pub fn cases() -> Vec<Case> {
@@ -37,7 +37,7 @@ pub fn cases() -> Vec<Case> {
     .collect()
 }
 
-/// What a run of maint did.
+/// The exit code and output of one maint invocation.
 #[derive(Debug)]
 pub struct Run {
     pub exit: i32,
@@ -45,7 +45,7 @@ pub struct Run {
     stderr: String,
 }
 
-/// Runs maint in the hub, with nothing of this machine in its environment.
+/// Runs maint in the hub with a clean environment.
 pub async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Run> {
     let mut command = Command::new(cluster.maint_binary());
     command.env_clear().env("LANG", "C.UTF-8").env("KUBECONFIG", kubeconfig).args(arguments);
@@ -57,7 +57,7 @@ pub async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> 
     })
 }
 
-/// What `maint check` answered, for programs and for people.
+/// The result of `maint check`, as JSON and as text.
 #[derive(Debug)]
 struct CheckOutput {
     pub exit: i32,
@@ -65,25 +65,25 @@ struct CheckOutput {
     text: String,
 }
 
-/// What a gate is expected to say.
+/// The expected finding of a gate.
 #[derive(Clone, Copy)]
 struct ExpectedFinding {
     gate: &'static str,
     reason: &'static str,
     object: &'static str,
     field: &'static str,
-    /// The evidence's value; only its beginning where it ends with `...`.
+    /// The evidence value, or its prefix if it ends with `...`.
     value: &'static str,
 }
 
-/// Runs `maint check` twice at once, with `-o json` and for people. Both must say the same.
+/// Runs `maint check` concurrently with JSON and text output. Both must have the same exit code.
 async fn check(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
     let arguments = [&["check"], arguments].concat();
     let json_arguments = [arguments.as_slice(), &["-o", "json"]].concat();
     let (text, json) =
         tokio::try_join!(maint(cluster, kubeconfig, &arguments), maint(cluster, kubeconfig, &json_arguments))?;
-    ensure!(text.exit == json.exit, "exit {} for people, {} for programs: {text:?}", text.exit, json.exit);
-    ensure!(text.stderr.is_empty() && json.stderr.is_empty(), "talk: {} {}", text.stderr, json.stderr);
+    ensure!(text.exit == json.exit, "exit {} with text output, {} with JSON: {text:?}", text.exit, json.exit);
+    ensure!(text.stderr.is_empty() && json.stderr.is_empty(), "unexpected stderr: {} {}", text.stderr, json.stderr);
     let report = serde_json::from_str(&json.stdout).with_context(|| format!("no report: {json:?}"))?;
     Ok(CheckOutput { exit: text.exit, report, text: text.stdout })
 }
@@ -107,19 +107,19 @@ impl CheckOutput {
         of.filter_map(|finding| finding["id"].as_str()).collect()
     }
 
-    /// Exactly the wanted gates have this status, no gate has the other one that stops, and each says its reason and
-    /// shows its evidence, to programs and to people.
+    /// Asserts that exactly the expected gates have `status`, that no gate has `other`, and that each reports its
+    /// reason and evidence.
     fn expect(&self, exit: i32, status: &str, other: &str, expected: &[ExpectedFinding]) -> Result<()> {
         self.expect_exit(exit, other)?;
         let mut gates: Vec<_> = expected.iter().map(|expected| expected.gate).collect();
         gates.dedup();
-        ensure!(self.gates(status) == gates, "{status}: {:?}, wanted {gates:?}:\n{}", self.gates(status), self.text);
+        ensure!(self.gates(status) == gates, "{status}: {:?}, expected {gates:?}:\n{}", self.gates(status), self.text);
         expected.iter().try_for_each(|expected| self.expect_finding(expected))
     }
 
-    /// The exit code, and that no gate has this status.
+    /// Asserts the exit code, and that no gate has the status `never`.
     fn expect_exit(&self, exit: i32, never: &str) -> Result<()> {
-        ensure!(self.exit == exit, "exit {}, wanted {exit}:\n{}", self.exit, self.text);
+        ensure!(self.exit == exit, "exit {}, expected {exit}:\n{}", self.exit, self.text);
         ensure!(self.gates(never).is_empty(), "{never}: {:?}:\n{}", self.gates(never), self.text);
         Ok(())
     }
@@ -127,15 +127,19 @@ impl CheckOutput {
     fn expect_finding(&self, expected: &ExpectedFinding) -> Result<()> {
         let ExpectedFinding { gate, reason, object, field, value } = *expected;
         let finding = self.finding(gate)?;
-        ensure!(finding["reason"] == reason, "{gate} says {}, wanted {reason}:\n{}", finding["reason"], self.text);
+        ensure!(finding["reason"] == reason, "{gate} reports {}, expected {reason}:\n{}", finding["reason"], self.text);
         let fits = |seen: &str| value.strip_suffix("...").map_or(seen == value, |start| seen.starts_with(start));
         let shown = finding["evidence"].as_array().into_iter().flatten().any(|evidence| {
             evidence["object"] == object && evidence["field"] == field && evidence["value"].as_str().is_some_and(fits)
         });
         ensure!(shown, "{gate} lacks {object}: {field} is {value}: {}", finding["evidence"]);
-        ensure!(self.text.contains(&format!("{reason}: ")), "people are not told {reason}:\n{}", self.text);
-        let needs = finding["outlook"]["needs"].as_str().with_context(|| format!("no way out: {finding}"))?;
-        ensure!(self.text.contains(&format!("needs {needs}; ")), "people are not told what it needs:\n{}", self.text);
+        ensure!(self.text.contains(&format!("{reason}: ")), "the text output lacks {reason}:\n{}", self.text);
+        let needs = finding["outlook"]["needs"].as_str().with_context(|| format!("no remediation: {finding}"))?;
+        ensure!(
+            self.text.contains(&format!("needs {needs}; ")),
+            "the text output lacks the remediation:\n{}",
+            self.text
+        );
         ensure!(self.text.contains(&format!("maint explain {reason}")), "no help for {reason}:\n{}", self.text);
         Ok(())
     }

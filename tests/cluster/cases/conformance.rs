@@ -1,4 +1,4 @@
-//! The API server in memory and the real one: one list of behaviours, run here on the real one.
+//! Runs the simulator's API server conformance suite against the real API server.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use maint_sim::conformance::{Capabilities, run_all};
 use super::{Case, case};
 use crate::harness::{Cluster, node_name};
 
-/// Behaviours that both servers are asked for at least.
+/// The minimum number of behaviors that must be tested.
 const MIN_BEHAVIORS: usize = 110;
 
 pub fn cases() -> Vec<Case> {
@@ -23,7 +23,7 @@ async fn real_server(cluster: Arc<Cluster>) -> Result<()> {
         pods: true,
         namespaces: true,
         definitions: true,
-        // A server forgets revisions only when it starts anew, which is no case of its own here.
+        // The real server forgets revisions only on a restart, which this case does not cover.
         compacted_revision: None,
     };
     let found = run_all(cluster.client(1).await?.kube(), &capabilities).await;
@@ -31,8 +31,8 @@ async fn real_server(cluster: Arc<Cluster>) -> Result<()> {
         .iter()
         .filter_map(|(name, result)| result.as_ref().err().map(|failure| format!("{name}: {failure:?}")))
         .collect();
-    ensure!(failed.is_empty(), "{} of {} behave otherwise:\n{}", failed.len(), found.len(), failed.join("\n"));
-    ensure!(found.len() >= MIN_BEHAVIORS, "only {} behaviours were asked", found.len());
+    ensure!(failed.is_empty(), "{} of {} behaviors differ:\n{}", failed.len(), found.len(), failed.join("\n"));
+    ensure!(found.len() >= MIN_BEHAVIORS, "only {} behaviors were tested", found.len());
     println!("figure conformance.behaviours {} behaviours", found.len());
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The real kubectl against the cluster that `maint demo --serve` plays.
+//! Runs the real kubectl against the simulated cluster of `maint demo --serve`.
 
 use std::process::Stdio;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::process::Command;
 use super::{Case, case};
 use crate::harness::Cluster;
 
-/// What is typed, in this order, and a part of what it must print, blanks apart.
+/// The kubectl commands in order, each with a part of its expected output (whitespace normalized).
 const COMMANDS: &[(&str, &str)] = &[
     ("get nodes,maintenances", "node/n1 Ready control-plane,etcd"),
     ("get mnt", "n2 reboot Succeeded Proven"),
@@ -37,7 +37,7 @@ async fn kubectl_works_on_it(cluster: Arc<Cluster>) -> Result<()> {
         .spawn()?;
     let (mut lines, mut demo_output) =
         (BufReader::new(demo.stdout.take().context("its output")?).lines(), String::new());
-    while !demo_output.split_once("KUBECONFIG=").is_some_and(|(_, rest)| rest.contains("Ctrl-C ends it")) {
+    while !demo_output.split_once("KUBECONFIG=").is_some_and(|(_, rest)| rest.contains("Press Ctrl-C to stop")) {
         demo_output += &lines.next_line().await?.with_context(|| format!("the demo ended: {demo_output}"))?;
         demo_output.push('\n');
     }
@@ -50,7 +50,7 @@ async fn kubectl_works_on_it(cluster: Arc<Cluster>) -> Result<()> {
         let printed = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
         ensure!(
             output.status.success() && printed.contains(expected),
-            "kubectl {arguments} does not say `{expected}`: {output:?}"
+            "kubectl {arguments} does not print `{expected}`: {output:?}"
         );
     }
     Ok(())

@@ -1,4 +1,5 @@
-//! The manifests of `deploy/` on a real API server, and the service with exactly the rights that they give it.
+//! Applies the manifests in `deploy/` to a real API server and runs the service with exactly the permissions that they
+//! grant.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ const APPLY: Limit = Limit::seconds("kubectl-apply", 60);
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const KURED: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kured";
 
-/// `kubectl apply --server-side -k FOLDER`, with the flags; every warning is a failure.
+/// Runs `kubectl apply --server-side -k FOLDER` with `flags`. Any warning is a failure.
 pub async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()> {
     let mut command = Command::new(cluster.kubectl());
     command
@@ -46,7 +47,7 @@ pub async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()
     Ok(())
 }
 
-/// What an installation with action `pod` is.
+/// Installs maint with action `pod`.
 pub async fn install(cluster: &Cluster) -> Result<()> {
     apply(cluster, "deploy/base", &[]).await?;
     apply(cluster, "deploy/actions", &[]).await?;
@@ -58,10 +59,10 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
     apply(&cluster, "tests/fixtures/deploy-overlay", &["--dry-run=server"]).await?;
     apply(&cluster, "tests/fixtures/kured-raw", &[]).await?;
     apply(&cluster, "deploy/coredns-floor", &[]).await?;
-    // Applied once more nothing changes and nobody complains.
+    // Applying again causes no errors or warnings.
     apply(&cluster, "deploy/base", &[]).await?;
     let client = cluster.any_client().await?;
-    // The quota of critical pods, Pod Security and the scheduler agree: two replicas on two nodes.
+    // The critical-pod quota, Pod Security and the scheduler must allow two replicas on two nodes.
     let pods = wait::until(wait::CONTROLLERS, "two ready replicas", || async {
         let pods = client.list(&format!("/api/v1/namespaces/{NAMESPACE}/pods")).await?;
         Ok((pods.len() == 2 && pods.iter().all(|pod| is_true(pod, "Ready"))).then_some(pods))
@@ -72,7 +73,7 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
     for pod in &pods {
         ensure!(pod["spec"]["priority"] == 2_000_000_000, "not critical: {}", pod["spec"]["priority"]);
     }
-    // A privileged pod has no place beside maint, and one where it belongs.
+    // A privileged pod is rejected in maint's namespace and allowed in the actions namespace.
     let privileged = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "probe" }, "spec": {
         "containers": [{ "name": "main", "image": "test", "securityContext": { "privileged": true } }] } });
     for (namespace, code) in [(NAMESPACE, 403), (objects::ACTIONS_NAMESPACE, 201)] {
@@ -89,37 +90,32 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Rights that a run without kured and without a window does not use: verb, resource, namespace (empty for any), and what
-/// does use them. One that is used after all must go from here.
+/// Permissions that a run without kured or a window does not use: verb, resource, namespace (empty for any), and what
+/// does use them. Remove an entry once the run uses it.
 const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "persistentvolumes", "", "a pod with a claim on the node, of which this cluster has none"),
-    ("create", "maintenances", "", "wishes of kured: `kured::a_night_by_the_manifests`"),
-    ("delete", "maintenancereports", "", "more than twenty that are clear: `power::between_runs`"),
+    ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
+    ("delete", "maintenancereports", "", "more than twenty clear reports: `power::between_runs`"),
     (
         "patch",
         "configmaps",
         "maint",
-        "maint-state, once it is there: the next leader of `kured::a_night_by_the_manifests`",
+        "maint-state, once it exists: the next leader in `kured::a_night_by_the_manifests`",
     ),
-    ("create", "events", "maint", "about maint-state, when what is remembered of the whole cluster changes"),
+    ("create", "events", "maint", "Events about maint-state, when the persisted cluster state changes"),
     ("create", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_tried_anew`"),
     ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_tried_anew`"),
-    ("patch", "events", "", "an Event that is told again, such as a second hold of the same run"),
-    (
-        "patch",
-        "daemonsets",
-        "kube-system",
-        "kured's lock: a go that is withdrawn, in `kured::whatever_breaks_between_them`",
-    ),
+    ("patch", "events", "", "a repeated Event, such as a run that is Held twice"),
+    ("patch", "daemonsets", "kube-system", "kured's lock: a withdrawn grant, in `kured::whatever_breaks_between_them`"),
 ];
 
-/// A whole reboot and a `maint check`, both with the token of the manifests' own account.
+/// Runs a full reboot and a `maint check`, both as the manifests' service account.
 async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     install(&cluster).await?;
     workload(&cluster, 1).await?;
     let mut maint = Maint::from_manifests(&cluster).await?;
     let mark = cluster.audit_mark();
-    // No Lease is there, as after a fresh installation: the first leader makes it.
+    // As after a fresh installation, there is no Lease until the first leader creates it.
     maint.start(REPLICAS[0], 1)?;
     maint.wait_leader(REPLICAS[0]).await?;
     maint.start(REPLICAS[1], 3)?;
@@ -130,7 +126,7 @@ async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, &name).await?;
     let token = cluster.kubeconfig_for(NAMESPACE, "maint").await?;
-    // By itself the account is no judge of kubelets; with the probe's tokens it is.
+    // The service account can probe kubelets only with the probe account's tokens.
     let text = maint.cli_as(&token, 1, &["check", "worker3", "--probe-account", "maint-probe"], 0).await?;
     ensure!(text.contains("kubelet-reachability") && !text.contains("orbidden"), "{text}");
     let log = cluster.audit_since(&mark)?;
@@ -139,19 +135,19 @@ async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     println!("\nfigure deploy_requests_of_a_run {} requests", service.0.len());
     for (who, log) in [("the service", &service), ("the probe", &probe)] {
         let refused = permanently_denied(log);
-        ensure!(!log.0.is_empty() && refused.is_empty(), "{who} was refused of {}: {refused:?}", log.0.len());
+        ensure!(!log.0.is_empty() && refused.is_empty(), "{who} was denied (requests: {}): {refused:?}", log.0.len());
     }
     let unexpected: Vec<_> =
         probe.0.iter().filter(|entry| entry.resource != "nodes/proxy" && entry.uri != "/readyz?verbose").collect();
-    ensure!(unexpected.is_empty(), "the probe asked for more: {unexpected:?}");
+    ensure!(unexpected.is_empty(), "unexpected requests by the probe: {unexpected:?}");
     let tokens = service.0.iter().filter(|entry| entry.resource == "serviceaccounts/token").count();
-    ensure!((1..=6).contains(&tokens), "{tokens} tokens were asked for");
+    ensure!((1..=6).contains(&tokens), "{tokens} tokens were requested");
     ensure_no_unused_permission(&service)?;
     ensure_nothing_else(&token).await
 }
 
-/// What was refused and not granted by the same API server later on: one that has just started refuses everybody until
-/// it knows the roles.
+/// Returns the denied requests that the same API server did not allow later. A server that has just started denies
+/// everything until it has loaded the roles.
 pub fn permanently_denied(log: &Log) -> Vec<&Entry> {
     let refused = |entry: &&Entry| matches!(entry.code, 401 | 403);
     let granted_later = |refused: &&Entry| {
@@ -164,7 +160,7 @@ pub fn permanently_denied(log: &Log) -> Vec<&Entry> {
     log.0.iter().filter(refused).filter(|entry| !granted_later(entry)).collect()
 }
 
-/// A right of [`UNUSED`] that is used where its reason says.
+/// Asserts that a permission listed in [`UNUSED`] is used by the case that its entry names.
 pub fn ensure_used(verb: &str, resource: &str, log: &Log) -> Result<()> {
     ensure!(UNUSED.iter().any(|(known, of, ..)| *known == verb && *of == resource), "{verb} {resource} is not listed");
     let used = log.0.iter().any(|entry| entry.verb == verb && entry.resource == resource && entry.code < 300);
@@ -172,7 +168,7 @@ pub fn ensure_used(verb: &str, resource: &str, log: &Log) -> Result<()> {
     Ok(())
 }
 
-/// Each pair of verb and resource of the service's rights was used, or is known not to be.
+/// Asserts that each of the service's permissions was used or is listed in [`UNUSED`].
 fn ensure_no_unused_permission(log: &Log) -> Result<()> {
     let mut wrong = Vec::new();
     for grant in permissions().into_iter().filter(|grant| grant.account == Account::Service) {
@@ -183,7 +179,7 @@ fn ensure_no_unused_permission(log: &Log) -> Result<()> {
                     RbacScope::Cluster => true,
                     RbacScope::Namespace(namespace) => entry.namespace == namespace,
                 };
-                // The log has no name for what is created.
+                // The audit log has no object name for a create.
                 let named = names.is_empty() || entry.name.is_empty() || names.contains(&entry.name.as_str());
                 entry.verb == *verb && entry.resource == resource && place && named
             });
@@ -196,9 +192,9 @@ fn ensure_no_unused_permission(log: &Log) -> Result<()> {
             });
             match (used, known) {
                 (false, false) => wrong.push(format!("{verb} {resource} in {:?} was never used", grant.scope)),
-                // A leader writes its state again after a minute, which a run may or may not take.
+                // The leader rewrites its state after a minute, and a run may finish sooner.
                 (true, true) if resource == "configmaps" => {}
-                (true, true) => wrong.push(format!("{verb} {resource} is used: take it off the list")),
+                (true, true) => wrong.push(format!("{verb} {resource} is used: remove it from UNUSED")),
                 _ => {}
             }
         }
@@ -207,10 +203,10 @@ fn ensure_no_unused_permission(log: &Log) -> Result<()> {
     Ok(())
 }
 
-/// One thing that somebody tries.
+/// A request: method, path and body.
 type Attempt = (Method, &'static str, Option<Value>);
 
-/// What the service may not do, although it lies near what it may.
+/// Asserts that the service is denied requests similar to those that it is allowed.
 async fn ensure_nothing_else(kubeconfig: &Path) -> Result<()> {
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "x" },
         "spec": { "containers": [{ "name": "main", "image": "test" }] } });
@@ -243,7 +239,7 @@ async fn ensure_refused(client: &Client, attempts: &[Attempt]) -> Result<()> {
     Ok(())
 }
 
-/// Somebody who is bound to the role of that name, as the README says.
+/// Creates an account that is bound to `role` as the README describes. Returns its kubeconfig.
 async fn user_with_role(cluster: &Cluster, role: &str) -> Result<PathBuf> {
     let client = cluster.any_client().await?;
     let metadata = json!({ "name": role, "labels": { CASE_LABEL: "true" } });
@@ -268,35 +264,35 @@ async fn user_roles_allow_only_their_subcommands(cluster: Arc<Cluster>) -> Resul
     let viewer = user_with_role(&cluster, "maint-viewer").await?;
     let checker = user_with_role(&cluster, "maint-checker").await?;
     let operator = user_with_role(&cluster, "maint-operator").await?;
-    // A new binding takes a moment to be known to each server.
+    // A new binding takes a moment to reach each API server.
     wait::until(wait::SHORT, "the bindings", || async {
         let client = Client::new(&operator, "an-operator").await?;
         client.list("/api/v1/namespaces/maint/configmaps").await?;
         client.list(MAINTENANCES).await.map(Some)
     })
     .await?;
-    // Who, words, exit code, what is said. Nobody leads: what is asked for stays as it is.
+    // User, arguments, exit code, expected text. There is no leader, so the request stays pending.
     let rows: [(&PathBuf, &[&str], i32, &str); 13] = [
         (&viewer, &["status"], 0, "wish"),
         (&viewer, &["show", "wish"], 0, "PENDING"),
         (&viewer, &["history"], 0, "wish"),
-        (&viewer, &["halt"], 1, "lack the right to patch configmaps"),
-        (&viewer, &["hold", NODE, "--reason", "a case"], 1, "lack the right to patch nodes"),
-        (&viewer, &["cancel", "wish"], 1, "lack the right to patch maintenances.maint.dev"),
-        (&viewer, &["reboot", "worker3", "--action", "pod", "--yes", "--detach"], 1, "lack the right to create"),
-        // Everything but the matrix, which is the probe's.
+        (&viewer, &["halt"], 1, "permission to patch configmaps"),
+        (&viewer, &["hold", NODE, "--reason", "a case"], 1, "permission to patch nodes"),
+        (&viewer, &["cancel", "wish"], 1, "permission to patch maintenances.maint.dev"),
+        (&viewer, &["reboot", "worker3", "--action", "pod", "--yes", "--detach"], 1, "permission to create"),
+        // The checker can evaluate everything except the matrix, which needs the probe account.
         (&checker, &["check", "worker3"], 4, "nodes/proxy"),
         (&operator, &["halt", "--reason", "a case"], 0, "halted"),
-        (&operator, &["unhalt"], 0, "goes on"),
+        (&operator, &["unhalt"], 0, "resumed"),
         (&operator, &["hold", NODE, "--reason", "a case"], 0, NODE),
         (&operator, &["release", NODE], 0, NODE),
-        (&operator, &["cancel", "wish", "--as", "a case"], 0, "heard"),
+        (&operator, &["cancel", "wish", "--as", "a case"], 0, "accepted"),
     ];
     for (who, arguments, code, expected) in rows {
         let text =
             maint.cli_as(who, 1, arguments, code).await.map_err(|error| anyhow!("{}: {error}", who.display()))?;
         ensure!(text.contains(expected), "{} {arguments:?}: {text}", who.display());
-        ensure!(code != 1 || text.contains("maint-operator has it"), "no remedy: {text}");
+        ensure!(code != 1 || text.contains("granted by maint-operator"), "no remedy: {text}");
     }
     let attempts: Vec<Attempt> = vec![
         (Method::GET, "/api/v1/nodes/worker1/proxy/healthz", None),

@@ -1,4 +1,4 @@
-//! Drains: the one cell of the bench that every commit measures, and those that meet somebody who has a say in them.
+//! Drain cases: the benchmark cell that is measured on every commit, and drains that depend on another component.
 
 use super::{Case, case};
 use crate::drain::cell::Cell;

@@ -1,4 +1,4 @@
-//! Successors: a pod that has the name of one that was to go, on the same node. It is another pod.
+//! Drain cases with successors. A successor is a new pod with the same name and node as a pod that was to be evicted.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -16,13 +16,13 @@ use crate::harness::{Cluster, wait};
 pub fn cases() -> Vec<Case> {
     vec![
         case("drain::a_successor_outlives_the_eviction_of_its_predecessor", successor_outlives),
-        // Where the controller puts a pod back later than the drain looks, the node was drained before that: this asks for a
-        // controller that is quick.
+        // This case needs a fast controller. If it recreates the pod after maint's next poll, the drain has already
+        // finished.
         case("drain::successors_go_in_their_own_names", successors_are_evicted_by_uid),
     ]
 }
 
-/// While the eviction of a pod is on its way, that pod is replaced by another of its name, which is to stay.
+/// While an eviction is in flight, the pod is replaced by one of the same name, which must survive.
 async fn successor_outlives(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let client = cluster.any_client().await?;
@@ -30,7 +30,7 @@ async fn successor_outlives(cluster: Arc<Cluster>) -> Result<()> {
     let first = ready(&client, "fixed").await?;
     let admission = Admission::start(&cluster, NAMESPACE, "fixed", Verdict::Hold).await?;
     let drain = Drain::start(&cluster, &[], "").await?;
-    drain.wait_for("the eviction to be at the webhook", |_| admission.request_count() > 0).await?;
+    drain.wait_for("the eviction to reach the webhook", |_| admission.request_count() > 0).await?;
     client.delete(&format!("{PODS}/fixed"), Some(&json!({ "gracePeriodSeconds": 0 }))).await?;
     lone_pod(&client, "fixed", &json!({ "labels": { "cluster.x-k8s.io/drain": "skip" } })).await?;
     admission.release();
@@ -41,20 +41,23 @@ async fn successor_outlives(cluster: Arc<Cluster>) -> Result<()> {
         Ok(Some(drain.evictions("fixed")?).filter(|evictions| !evictions.is_empty()))
     })
     .await?;
-    ensure!(evictions.len() == 1 && !accepted(&evictions[0]), "one, of a pod that was gone: {evictions:?}");
-    ensure!(uid_in(&evictions[0]) == Some(&first), "it named another: {evictions:?}");
+    ensure!(
+        evictions.len() == 1 && !accepted(&evictions[0]),
+        "expected one failed eviction of the deleted pod: {evictions:?}"
+    );
+    ensure!(uid_in(&evictions[0]) == Some(&first), "the eviction named another uid: {evictions:?}");
     let pod = client.get(&format!("{PODS}/fixed")).await?;
     let (uid, ends) = (&pod["metadata"]["uid"], &pod["metadata"]["deletionTimestamp"]);
-    ensure!(*uid == second.as_str() && ends.is_null(), "the successor was hit: {}", pod["metadata"]);
+    ensure!(*uid == second.as_str() && ends.is_null(), "the successor was evicted: {}", pod["metadata"]);
     Ok(())
 }
 
-/// What a watch of one pod's name has seen: each uid in its order, and whether it is gone.
+/// The uids that a watch saw under one pod name, in order, and whether each pod was deleted.
 #[derive(Clone, Default)]
 struct PodHistory(Arc<Mutex<Vec<(String, bool)>>>);
 
 impl PodHistory {
-    /// Watches; the watch ends with the handle's abort.
+    /// Starts a watch that runs until the handle is aborted.
     async fn start(client: &Client, name: &str) -> Result<(Self, AbortHandle)> {
         let path = format!("{PODS}?watch=true&fieldSelector=metadata.name%3D{name}&timeoutSeconds=300");
         let mut events = client.watch(&path).await?;
@@ -78,8 +81,8 @@ impl PodHistory {
     }
 }
 
-/// A StatefulSet that tolerates the cordon puts its pod back on the node, again and again: each of them has to go, by an
-/// eviction of its own, and later each time.
+/// A StatefulSet that tolerates the cordon keeps recreating its pod on the node. Each successor gets its own eviction,
+/// with an increasing delay.
 async fn successors_are_evicted_by_uid(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let client = cluster.any_client().await?;
@@ -105,7 +108,7 @@ async fn successors_are_evicted_by_uid(cluster: Arc<Cluster>) -> Result<()> {
     drain.ensure_drained().await?;
     watching.abort();
     let evictions = drain.evictions("seat-0")?;
-    // Nobody else ends these pods before the StatefulSet is told to.
+    // Only maint removes these pods until the StatefulSet is scaled down.
     for uid in &replaced {
         let of_it = evictions.iter().filter(|entry| uid_in(entry) == Some(uid) && accepted(entry)).count();
         ensure!(of_it == 1, "{uid} was evicted {of_it} times: {evictions:?}");
@@ -115,7 +118,7 @@ async fn successors_are_evicted_by_uid(cluster: Arc<Cluster>) -> Result<()> {
     let mut named: Vec<_> = evictions.iter().filter_map(uid_in).collect();
     named.dedup();
     let order: Vec<_> = seen.all().into_iter().map(|(uid, _)| uid).collect();
-    // Once a successor was named, none before it is.
+    // Once a successor was evicted, no earlier pod is evicted again.
     ensure!(
         order.starts_with(&named.iter().map(|uid| (*uid).to_string()).collect::<Vec<_>>()),
         "{named:?} of {order:?}"

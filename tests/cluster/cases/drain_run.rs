@@ -1,4 +1,4 @@
-//! What the cases of the drain share: a run that drains and then waits for a command that nobody claims, and what it did.
+//! Helpers for the drain cases: a run that drains the node and then waits for a command that is never claimed.
 
 use std::sync::Arc;
 
@@ -13,9 +13,9 @@ use crate::harness::{Cluster, wait};
 
 /// The namespace of these cases.
 pub const NAMESPACE: &str = "case-drain";
-/// Its pods.
+/// The API path of the pods in that namespace.
 pub const PODS: &str = "/api/v1/namespaces/case-drain/pods";
-/// The run.
+/// The name of the Maintenance.
 const RUN_NAME: &str = "drain-1";
 
 /// A run that drains the node.
@@ -23,13 +23,12 @@ pub struct Drain {
     pub cluster: Arc<Cluster>,
     pub maint: Maint,
     pub client: Client,
-    /// Where it began in the audit log.
+    /// The start of the run in the audit log.
     mark: String,
 }
 
 impl Drain {
-    /// Starts maint and asks it to drain the node. Each of `run` replaces a time of the table `[run]`; `top` are more
-    /// settings.
+    /// Starts maint and requests a drain. `run` overrides keys of the `[run]` table, and `top` adds top-level settings.
     pub async fn start(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str) -> Result<Self> {
         let mut maint = Maint::install_with(cluster, run, top).await?;
         maint.start(REPLICAS[0], 1)?;
@@ -39,7 +38,7 @@ impl Drain {
         Ok(Self { cluster: cluster.clone(), maint, client, mark })
     }
 
-    /// Waits until nobody is left but this pod, of which the record says these words.
+    /// Waits until only this pod is left and the status message for it contains all `fragments`.
     pub async fn wait_only_left(&self, pod: &str, fragments: &[&str]) -> Result<Value> {
         let begins = format!("{NAMESPACE}/{pod} ");
         self.wait_for(&format!("only {pod} left"), |record| {
@@ -49,7 +48,7 @@ impl Drain {
         .await
     }
 
-    /// Waits for something of the record while it drains. What it says at the limit is in the error.
+    /// Waits for a condition on the Maintenance during the drain. A timeout error includes its status.
     pub async fn wait_for(&self, what: &str, expected: impl Fn(&Value) -> bool) -> Result<Value> {
         let over = |record: &Value| {
             !matches!(record["status"]["phase"].as_str(), None | Some("" | "Pending" | "Cordoning" | "Draining"))
@@ -63,13 +62,12 @@ impl Drain {
         })
         .await
         .and_then(|(found, record)| {
-            ensure!(found, "the drain was over before {what}: {}", describe_run(&record));
+            ensure!(found, "the drain ended before {what}: {}", describe_run(&record));
             Ok(record)
         })
     }
 
-    /// The drain goes on by itself to its end: nothing that has to go is left. Then it is cancelled, and the node is as
-    /// it was, cordoned once.
+    /// Waits for the drain to complete, cancels the run, and checks that the node is restored.
     pub async fn ensure_drained(&self) -> Result<()> {
         let record = self.maint.wait_phase(RUN_NAME, "Acting", RUN).await?;
         ensure!(record["status"]["drain"]["left"].as_i64().unwrap_or(0) == 0, "{}", record["status"]["drain"]);
@@ -78,7 +76,8 @@ impl Drain {
         self.ensure_rolled_back(&record).await
     }
 
-    /// The drain ends at its deadline, with these words, and the node is as it was.
+    /// Checks that the drain fails at its deadline with a message that contains all `fragments`, and that the node is
+    /// restored.
     pub async fn ensure_deadline_failure(&self, fragments: &[&str]) -> Result<()> {
         let record = self.maint.wait_phase(RUN_NAME, "Failed", RUN).await?;
         let (status, details) = (&record["status"], describe_run(&record));
@@ -101,12 +100,12 @@ impl Drain {
         Ok(())
     }
 
-    /// What maint asked of the API since the run began.
+    /// maint's API requests since the run started.
     fn log(&self) -> Result<Log> {
         self.maint.log_since(&self.mark)
     }
 
-    /// The evictions of a pod, in order, refused ones too. Each must name a uid: without one it could hit another pod.
+    /// The evictions of a pod in order, including rejected ones. Each must name a uid, or it could hit another pod.
     pub fn evictions(&self, pod: &str) -> Result<Vec<Entry>> {
         let log = self.log()?;
         let all = log.evictions().into_iter().filter(|entry| entry.namespace == NAMESPACE && entry.name == pod);
@@ -123,13 +122,13 @@ impl Drain {
         Ok(log.evictions().into_iter().filter(|entry| entry.name != pod).cloned().collect())
     }
 
-    /// What somebody else than maint wrote, by his user agent.
+    /// The writes of another client, selected by user agent.
     pub fn written_by(&self, agent: &str) -> Result<Vec<Entry>> {
         Ok(self.cluster.audit_since(&self.mark)?.by(agent).writes().into_iter().cloned().collect())
     }
 }
 
-/// Who is still there, as the record says it.
+/// The status messages for the pods that are still on the node.
 fn waiting(record: &Value) -> impl Iterator<Item = &str> {
     record["status"]["drain"]["waiting"].as_array().into_iter().flatten().filter_map(Value::as_str)
 }
@@ -139,12 +138,12 @@ pub fn uid_in(eviction: &Entry) -> Option<&str> {
     eviction.request["deleteOptions"]["preconditions"]["uid"].as_str()
 }
 
-/// Whether the API server took it.
+/// Whether the API server accepted the eviction.
 pub fn accepted(eviction: &Entry) -> bool {
     (200..300).contains(&eviction.code)
 }
 
-/// A pod on the node without a controller that may be evicted all the same; ends within a second. `over` is laid on its
+/// Creates an evictable pod without a controller on the node. It terminates within a second. `over` is merged into its
 /// metadata.
 pub async fn lone_pod(client: &Client, name: &str, over: &Value) -> Result<Value> {
     let mut metadata = json!({ "name": name, "annotations": { "maint.dev/evict": "true" } });
@@ -158,7 +157,7 @@ pub async fn lone_pod(client: &Client, name: &str, over: &Value) -> Result<Value
     client.create(PODS, &pod).await
 }
 
-/// Waits until a pod runs and is ready; gives its uid.
+/// Waits until a pod is Ready and returns its uid.
 pub async fn ready(client: &Client, name: &str) -> Result<String> {
     wait::until(wait::CONTROLLERS, format!("pod {name} to be ready"), || async {
         let pod = client.get(&format!("{PODS}/{name}")).await?;
@@ -168,7 +167,7 @@ pub async fn ready(client: &Client, name: &str) -> Result<String> {
     .await
 }
 
-/// Pods of Deployment `app`, some of them on the node: their names.
+/// Creates Deployment `app` and returns the names of its pods on the node.
 pub async fn app_on_node(cluster: &Cluster) -> Result<Vec<String>> {
     cluster.deployment(NAMESPACE, "app", 6, &json!({})).await?;
     let pods = cluster.any_client().await?.list(&format!("{PODS}?labelSelector=app%3Dapp")).await?;

@@ -1,4 +1,4 @@
-//! Drains that wait for somebody else, and go on by themselves: an operator, a finalizer, a Job, a webhook.
+//! Drains that wait for an operator, a finalizer, a Job or a webhook, and then continue without intervention.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// The budget of a primary allows nothing until its operator has moved it, which it does when it sees the cordon.
+/// The primary's budget allows no disruption until the operator sees the cordon and switches over.
 async fn operator_moves_the_primary(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let database = Database::create(&cluster, NAMESPACE, [NODE, "worker3"]).await?;
@@ -37,17 +37,17 @@ async fn operator_moves_the_primary(cluster: Arc<Cluster>) -> Result<()> {
     operator.await??;
     drain.ensure_drained().await?;
     let moved = drain.written_by(OPERATOR)?;
-    let moved = moved.iter().find(|entry| entry.name == "db-1").context("nobody moved the primary")?;
+    let moved = moved.iter().find(|entry| entry.name == "db-1").context("the primary was not switched over")?;
     let evictions = drain.evictions("db-1")?;
-    // It was known that each of them would be refused; one may meet a budget that has just changed.
+    // maint skips evictions that it knows will be rejected. One may still race with a budget update.
     let early: Vec<_> = evictions.iter().filter(|entry| entry.time < moved.time).collect();
     ensure!(early.len() <= 1 && early.iter().all(|entry| entry.code == 429), "before the switchover: {early:?}");
     ensure!(evictions.iter().filter(|entry| accepted(entry)).count() == 1, "{evictions:?}");
-    ensure!(drain.evictions("db-2")?.is_empty(), "the new primary was to stay");
+    ensure!(drain.evictions("db-2")?.is_empty(), "the new primary was evicted");
     ready(&drain.client, "db-2").await.map(drop)
 }
 
-/// A pod that has ended and that a finalizer keeps.
+/// Starts a drain that waits for a terminated pod with a finalizer.
 async fn held_pod(cluster: &Arc<Cluster>, run: &[(&str, u64)]) -> Result<Drain> {
     cluster.namespace(NAMESPACE).await?;
     let client = cluster.any_client().await?;
@@ -63,11 +63,14 @@ async fn finalizer_is_removed(cluster: Arc<Cluster>) -> Result<()> {
     drain.client.merge(&format!("{PODS}/held"), &json!({ "metadata": { "finalizers": null } })).await?;
     drain.ensure_drained().await?;
     let evictions = drain.evictions("held")?;
-    ensure!(evictions.len() == 1 && accepted(&evictions[0]), "what ends is not asked again: {evictions:?}");
+    ensure!(
+        evictions.len() == 1 && accepted(&evictions[0]),
+        "a terminating pod must not be evicted again: {evictions:?}"
+    );
     Ok(())
 }
 
-/// A minute after its time.
+/// A pod is reported as stuck one minute after its grace period.
 async fn finalizer_is_reported_as_stuck(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 150)]).await?;
     drain.wait_only_left("held", &["is stuck: it should have ended by", "it has the finalizers test/hold"]).await?;
@@ -75,12 +78,15 @@ async fn finalizer_is_reported_as_stuck(cluster: Arc<Cluster>) -> Result<()> {
     drain.ensure_drained().await
 }
 
-/// Nobody takes it off: never forced, all put back.
+/// The finalizer is never removed. maint does not force the deletion and rolls back.
 async fn finalizer_stays(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 15)]).await?;
     drain.ensure_deadline_failure(&["case-drain/held is ending", "it has the finalizers test/hold"]).await?;
     let evictions = drain.evictions("held")?;
-    ensure!(evictions.len() == 1 && accepted(&evictions[0]), "what ends is not asked again: {evictions:?}");
+    ensure!(
+        evictions.len() == 1 && accepted(&evictions[0]),
+        "a terminating pod must not be evicted again: {evictions:?}"
+    );
     let pod = drain.client.get(&format!("{PODS}/held")).await?;
     ensure!(pod["metadata"]["finalizers"] == json!(["test/hold"]), "forced: {}", pod["metadata"]);
     Ok(())
@@ -88,7 +94,7 @@ async fn finalizer_stays(cluster: Arc<Cluster>) -> Result<()> {
 
 const BUILDS: &str = "[[drain.rules]]\nname = \"builds\"\npods = \"app=build\"\nthen = \"wait-for-completion\"\n";
 
-/// A Job's pod that a rule lets finish is never evicted; the others go meanwhile.
+/// A Job's pod that matches a `wait-for-completion` rule is never evicted. Other pods are evicted meanwhile.
 async fn job_finishes(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let others = app_on_node(&cluster).await?;
@@ -109,7 +115,7 @@ async fn job_finishes(cluster: Arc<Cluster>) -> Result<()> {
     let drain = Drain::start(&cluster, &[], BUILDS).await?;
     drain.wait_only_left(&name, &["is left to finish by itself"]).await?;
     let gone: Vec<_> = drain.evictions_except(&name)?.into_iter().filter(accepted).map(|entry| entry.name).collect();
-    ensure!(others.iter().all(|other| gone.contains(other)), "{others:?} were to go meanwhile: {gone:?}");
+    ensure!(others.iter().all(|other| gone.contains(other)), "expected evictions of {others:?}, found {gone:?}");
     client
         .merge(&format!("{PODS}/{name}"), &json!({ "metadata": { "annotations": { "test/finish": "true" } } }))
         .await?;
@@ -125,7 +131,7 @@ async fn job_finishes(cluster: Arc<Cluster>) -> Result<()> {
 
 const REFUSAL: &str = "its volume is being moved";
 
-/// What is refused is asked again later, three times in all, and nobody waits for it.
+/// A denied eviction is retried (three attempts in total) and does not delay other pods.
 async fn webhook_refuses_twice(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let here = app_on_node(&cluster).await?;
@@ -143,14 +149,14 @@ async fn webhook_refuses_twice(cluster: Arc<Cluster>) -> Result<()> {
         admission.request_count()
     );
     ensure!(evictions.iter().all(|entry| uid_in(entry) == Some(&uid)), "{evictions:?}");
-    // Each refusal is a reason to wait longer.
+    // Each denial increases the backoff.
     let times: Vec<jiff::Timestamp> = evictions.iter().map(|entry| entry.time.parse()).collect::<Result<_, _>>()?;
     let pauses = [times[1].duration_since(times[0]).as_secs(), times[2].duration_since(times[1]).as_secs()];
     ensure!(pauses[0] >= 9 && pauses[1] >= 19, "pauses of {pauses:?} s");
     let others = drain.evictions_except(pod)?;
     for other in &here[1..] {
         let gone = others.iter().any(|entry| entry.name == *other && accepted(entry) && entry.done < evictions[1].time);
-        ensure!(gone, "{other} was held up: {others:?}");
+        ensure!(gone, "{other} was delayed: {others:?}");
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! kured's double on the real control plane: three processes, one node hears go, and only that one reboots.
+//! Tests the fake kured on the real control plane. Of three processes, one receives a go, and only its node reboots.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,9 +19,9 @@ pub fn cases() -> Vec<Case> {
     vec![case("kured::one_node_hears_go_and_reboots_alone", one_node_reboots)]
 }
 
-/// Start-up phase, first tick, question.
+/// Covers kured's startup phase, first tick and query.
 const QUERIED: Limit = Limit::seconds("kured-asked", 40);
-/// Drain, reboot, return and start-up phase.
+/// Covers the drain, the reboot, the node's return and kured's startup phase.
 const REBOOT_CYCLE: Limit = Limit::seconds("kured-course", 120);
 
 const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
@@ -37,7 +37,7 @@ async fn one_node_reboots(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let prometheus = FakePrometheus::start().await?;
     let no = QueryResponse::block("maint: not now");
-    // worker1 is asked again by GET, worker3 is sent elsewhere; both are blocked.
+    // worker1 retries with GET and worker3 is redirected. Both are blocked.
     prometheus.set("worker1", 405, body(&no));
     prometheus.set("worker2", 200, body(&no));
     prometheus.redirect("worker3", "elsewhere");
@@ -91,7 +91,7 @@ async fn one_node_reboots(cluster: Arc<Cluster>) -> Result<()> {
     wait_metric(&kureds, "worker2", 0, 2).await?;
     wait_metric(&kureds, "worker1", 1, 1).await?;
 
-    // A killed process is started again after 5 s.
+    // A killed process is restarted after 5 s.
     let pid = kureds.pid("worker3")?;
     kureds.kill("worker3")?;
     wait::until(wait::SHORT, "the next process of worker3", || async {
@@ -108,21 +108,21 @@ fn boot_ids(cluster: &Cluster) -> Result<[String; 3]> {
     Ok([cluster.boot_id(NODES[0])?, cluster.boot_id(NODES[1])?, cluster.boot_id(NODES[2])?])
 }
 
-/// The question has five headers and a form, and all ticks use one connection.
+/// Checks that the query has five headers and a form body, and that all ticks share one connection.
 fn check_queries(requests: &[RecordedRequest]) -> Result<()> {
-    let first = requests.first().context("no question")?;
+    let first = requests.first().context("no query")?;
     let names: Vec<&str> = first.headers.iter().map(|(name, _)| name.as_str()).collect();
     ensure!(names == ["host", "user-agent", "content-length", "content-type", "accept-encoding"], "{names:?}");
     let value = |name: &str| first.headers.iter().find(|(found, _)| found == name).map_or("", |(_, value)| value);
     ensure!(value("user-agent") == "Go-http-client/1.1", "{first:?}");
     ensure!(value("content-type") == "application/x-www-form-urlencoded", "{first:?}");
     ensure!(first.method == "POST" && first.uri == "/kured/worker2/api/v1/query", "{first:?}");
-    let time = first.body.strip_prefix("query=ALERTS&time=").context("another form")?;
+    let time = first.body.strip_prefix("query=ALERTS&time=").context("unexpected form body")?;
     let seconds: f64 = time.parse()?;
     let now = jiff::Timestamp::now().as_second();
     ensure!((seconds - f64::from(u32::try_from(now)?)).abs() < 300.0, "{time}");
     ensure!(requests.iter().all(|one| one.from == first.from), "more than one connection");
-    ensure!(first.from.ip().to_string() == "10.77.0.2", "asked from {}", first.from);
+    ensure!(first.from.ip().to_string() == "10.77.0.2", "query from {}", first.from);
     Ok(())
 }
 
@@ -139,10 +139,10 @@ async fn wait_metric(kureds: &Kureds, node: &str, value: u8, address: u8) -> Res
     .await
 }
 
-/// What the API servers saw of kured.
+/// Checks kured's requests in the audit log.
 fn check_audit_log(cluster: &Cluster, mark: &str) -> Result<()> {
     let log = cluster.audit_since(mark)?.by(kured::USER);
-    // A server that has only just started refuses whom it does not know yet; what was refused went through later.
+    // A newly started server denies users whose RBAC it has not loaded yet. Such requests succeed later.
     let worked = |refused: &Entry| {
         log.0.iter().any(|entry| {
             (&entry.verb, &entry.uri) == (&refused.verb, &refused.uri)
@@ -152,8 +152,8 @@ fn check_audit_log(cluster: &Cluster, mark: &str) -> Result<()> {
         })
     };
     let refused: Vec<_> = log.0.iter().filter(|entry| entry.code == 403 && !worked(entry)).collect();
-    ensure!(refused.is_empty(), "more than its rights: {refused:?}");
-    ensure!(log.0.iter().all(|entry| entry.user_agent == USER_AGENT), "another user agent");
+    ensure!(refused.is_empty(), "requests exceed kured's permissions: {refused:?}");
+    ensure!(log.0.iter().all(|entry| entry.user_agent == USER_AGENT), "unexpected user agent");
     for node in NODES {
         let (cordons, uncordons) = (log.cordons(node).len(), log.uncordons(node).len());
         let expected = usize::from(node == "worker2");

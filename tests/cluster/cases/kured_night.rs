@@ -1,5 +1,5 @@
-//! A night of maint and kured with nothing but the manifests: two windows in which maint only observes, and one in which
-//! all three nodes are rebooted, one after the other.
+//! A night of maint and kured, installed from the manifests only. maint observes during two windows and reboots all
+//! three nodes, one at a time, in a third.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,18 +23,18 @@ pub fn cases() -> Vec<Case> {
     vec![Case { limit: Limit::seconds("case", 600), ..case("kured::a_night_by_the_manifests", night) }]
 }
 
-/// Three nodes after each other, 30 s each on an idle machine.
+/// Three nodes in sequence, 30 s each on an idle machine.
 const NIGHT: Limit = Limit::seconds("night", 240);
-/// kured's annotation of a node that wishes, and its taint in `deploy/kured`.
+/// kured's annotation on a node that needs a reboot, and its taint in `deploy/kured`.
 const IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
 const TAINT: &str = "weave.works/kured-node-reboot";
 /// The end of a window, which is at most two minutes ahead.
 const WINDOW: Limit = Limit::seconds("window", 150);
-/// A new leader looks for reports at once.
+/// A new leader checks for due reports immediately.
 const REPORT: Limit = Limit::seconds("report", 60);
 
-/// `[[windows]]` of a name, from a whole minute on. It opens on that day of the week only: else it would have been open a
-/// day ago too, and that would be reported as well.
+/// A `[[windows]]` entry that starts on a full minute. It is limited to that weekday, or the previous day's occurrence
+/// would be reported too.
 fn window(name: &str, from: Timestamp, minutes: i64) -> String {
     let (day, start) = (from.strftime("%a").to_string().to_lowercase(), from.strftime("%H:%M"));
     format!(
@@ -42,7 +42,7 @@ fn window(name: &str, from: Timestamp, minutes: i64) -> String {
     )
 }
 
-/// The minute that has begun, so many later.
+/// The start of the current minute plus `later` minutes.
 fn minute(later: i64) -> Result<Timestamp> {
     let now = Timestamp::now().as_second();
     Ok(Timestamp::from_second(now - now.rem_euclid(60) + later * 60)?)
@@ -63,8 +63,8 @@ async fn night(cluster: Arc<Cluster>) -> Result<()> {
     reboot_all(&mut partners).await
 }
 
-/// All nodes wish, and look as kured leaves them where nothing blocks it and somebody else has its lock: with its
-/// annotation and its taint. Both are wishes, and keep no other node from being rebooted.
+/// Makes all nodes request a reboot while the lock is held elsewhere, so that kured sets its annotation and its taint.
+/// Both only mark a request and must not block other nodes.
 async fn request_all(partners: &mut Partners) -> Result<()> {
     partners.write_lock(Some(&lock_of("manual"))).await?;
     for node in NODES {
@@ -80,7 +80,7 @@ async fn request_all(partners: &mut Partners) -> Result<()> {
             Ok(Some(()))
         })
         .await?;
-        // A go that is on its way is over when the next question has failed: nobody answers yet.
+        // maint is not running yet, so the next query fails. After that, no go is in flight.
         partners.service.set(node, Route::Forward)?;
         partners.wait_logged(node, "Reboot blocked: prometheus query error", 1).await?;
     }
@@ -91,10 +91,10 @@ fn has_taint(node: &Value) -> bool {
     node["spec"]["taints"].as_array().into_iter().flatten().any(|taint| taint["key"] == TAINT)
 }
 
-/// Two windows of which one is over when the first leader begins. Nothing happens but words.
+/// Runs two windows in observe mode, one of which ends before the first leader starts. maint only reports.
 async fn observe(partners: &mut Partners) -> Result<()> {
     let over = window("early", minute(-2)?, 1);
-    // Long enough for everybody to be heard and judged in it.
+    // Long enough for every node to be queried and evaluated.
     let minutes = if Timestamp::now().as_second().rem_euclid(60) < 40 { 1 } else { 2 };
     let (late, ends) = (window("late", minute(0)?, minutes), minute(minutes)?);
     partners.maint.write_settings(&settings("observe", &[over, late]))?;
@@ -124,11 +124,11 @@ async fn observe(partners: &mut Partners) -> Result<()> {
     Ok(())
 }
 
-/// One node after the other; a fourth wish is one too many for this window.
+/// Reboots the nodes one at a time. A fourth request exceeds the window's limit.
 async fn reboot_all(partners: &mut Partners) -> Result<()> {
     let (begins, start) = (minute(0)?, Instant::now());
     restart(partners, &settings("auto", &[window("night", begins, 10)])).await?;
-    wait::until(NIGHT, "three boots that are proven", || async {
+    wait::until(NIGHT, "three verified reboots", || async {
         let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
         let stories: Vec<String> = records.iter().map(describe_run).collect();
         ensure!(records.iter().filter(|record| is_finished(record)).count() == 3, "{stories:#?}");
@@ -140,7 +140,7 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     println!("\nfigure kured.cluster_night {:.1} s", start.elapsed().as_secs_f64());
     partners.kureds.set_reboot_required(NODES[0], true)?;
     partners.wait_logged(NODES[0], "waits: window WindowFull", 1).await?;
-    // Its end is brought nearer, since nothing more is to be seen in it.
+    // Shorten the window, since there is nothing more to observe.
     let ends = minute(1)?;
     let minutes = ends.duration_since(begins).as_mins();
     restart(partners, &settings("auto", &[window("night", begins, minutes)])).await?;
@@ -158,7 +158,7 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     Ok(())
 }
 
-/// What the audit log and the processes say of the night.
+/// Checks the night against the audit log and kured's logs.
 async fn check_night(partners: &Partners) -> Result<()> {
     let log = partners.log()?;
     let service = Maint::user(NAMESPACE);
@@ -174,7 +174,7 @@ async fn check_night(partners: &Partners) -> Result<()> {
         ensure!(first.as_ref() == Some(&service), "{node} was first cordoned by {first:?}");
         ensure!(
             partners.kureds.log(node)?.contains("Reboot blocked: 1 active alerts: [maint: "),
-            "{node} heard no reason"
+            "kured on {node} received no reason"
         );
     }
     for node in partners.cluster.nodes().await? {
@@ -193,7 +193,7 @@ async fn check_night(partners: &Partners) -> Result<()> {
     Ok(())
 }
 
-/// The pairs of API server and node whose kubelet answered `ok` between two instants.
+/// The paths (API server, node) whose kubelet responded `ok` between two times.
 fn reachable_paths(log: &Log, from: &str, to: &str) -> BTreeSet<(usize, String)> {
     let user = Maint::user("maint-probe");
     let healthy = log.0.iter().filter(|entry| {
@@ -206,7 +206,7 @@ fn reachable_paths(log: &Log, from: &str, to: &str) -> BTreeSet<(usize, String)>
     healthy.map(|entry| (entry.server, entry.name.clone())).collect()
 }
 
-/// Both replicas anew, with these settings.
+/// Restarts both replicas with these settings.
 async fn restart(partners: &mut Partners, settings: &str) -> Result<()> {
     for name in REPLICAS {
         partners.maint.stop(name);
@@ -219,16 +219,16 @@ fn occurrence(report: &Value) -> &str {
     report["spec"]["window"]["opening"].as_str().unwrap_or("")
 }
 
-/// Waits for the end of a window, of whole minutes; there is nothing else to see it by.
+/// Waits for the end of a window, which can only be observed on the clock.
 async fn until(instant: Timestamp) -> Result<()> {
     let over = || async { Ok((Timestamp::now() > instant).then_some(())) };
     wait::until(WINDOW, format!("{instant}, when the window ends"), over).await
 }
 
-/// Waits for so many reports that were delivered. The leader is stopped first: the next one looks for windows that are
-/// over at once, and not a minute later.
+/// Waits for `count` delivered reports. Stops the leader first, because a new leader checks for ended windows
+/// immediately instead of a minute later.
 async fn reports(partners: &mut Partners, count: usize) -> Result<Vec<Value>> {
-    let (leader, _) = partners.maint.leader().await?.context("nobody leads")?;
+    let (leader, _) = partners.maint.leader().await?.context("no leader")?;
     partners.maint.stop(&leader);
     let reports = wait::until(REPORT, format!("{count} reports"), || async {
         let mut reports = partners.cluster.any_client().await?.list(REPORTS).await?;
@@ -241,7 +241,7 @@ async fn reports(partners: &mut Partners, count: usize) -> Result<Vec<Value>> {
     .await?;
     for report in &reports {
         let name = report["metadata"]["name"].as_str().context("a report without a name")?;
-        wait::until(wait::SHORT, format!("the message of {name}"), || async {
+        wait::until(wait::SHORT, format!("the notification for {name}"), || async {
             let kinds = partners.maint.webhooks.kinds(name);
             if kinds == ["report"] { Ok(Some(())) } else { Err(anyhow!("{kinds:?}")) }
         })

@@ -1,6 +1,5 @@
-//! maint and kured together on the real control plane: how both are brought up, and what must be true whatever happened.
-//! It is counted in the audit log of the API servers, from the boots of the nodes and from what kured was really told,
-//! never taken from maint.
+//! Runs maint and kured together on the real control plane and checks the safety invariants. The checks use the audit
+//! log, the nodes' boot IDs and the responses that kured received, never maint's own reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -21,24 +20,23 @@ use crate::harness::{Cluster, now};
 
 /// All nodes.
 pub const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
-/// kured's start-up phase, its first tick, the question.
+/// Covers kured's startup phase, first tick and query.
 pub const QUERIED: Limit = Limit::seconds("kured-asked", 60);
-/// A request of kubectl.
 const KUBECTL: Limit = Limit::seconds("kubectl", 60);
-/// `--period` of `deploy/kured` is a minute; here kured looks more often.
+/// Shorter intervals than those in `deploy/kured`.
 const SHORT_INTERVALS: [(&str, &str); 2] =
     [("--period=1m", "--period=3s"), ("--drain-timeout=15m", "--drain-timeout=12s")];
-/// Flags of the double itself, and the way to maint, whose name no DNS knows here.
+/// Shortens the fake kured's startup phase.
 const TIME_FACTOR: &str = "--time-factor=0.03";
-/// How long a node is away.
+/// How long a node stays down.
 const DOWN_SECONDS: u64 = 5;
 
-/// Unattended runs whenever kured asks.
+/// Settings that allow unattended runs at any time.
 pub const AUTO: &str = "mode = \"auto\"\nexpected_duration_seconds = 60\nmax_nodes_per_window = 100\n\
     [[windows]]\nname = \"always\"\ndays = [\"mon\", \"tue\", \"wed\", \"thu\", \"fri\", \"sat\", \"sun\"]\n\
     start = \"00:00\"\nduration = \"24h\"\nzone = \"UTC\"\n";
 
-/// kured's manifest under `deploy/kured`, with a faster pace and these changes of its flags; a warning is a failure.
+/// Applies `deploy/kured` with shorter intervals and these flag changes. Fails on any warning.
 pub async fn apply_kured(cluster: &Cluster, changes: &[(&str, &str)]) -> Result<()> {
     let folder = cluster.folder().join("kured-overlay");
     fs::create_dir_all(&folder)?;
@@ -56,7 +54,7 @@ pub async fn apply_kured(cluster: &Cluster, changes: &[(&str, &str)]) -> Result<
     fs::write(folder.join("kustomization.yaml"), overlay.to_string())?;
     let mut text = kubectl(cluster, &["kustomize", &folder.display().to_string()]).await?;
     for (from, to) in SHORT_INTERVALS.iter().chain(changes) {
-        ensure!(text.matches(from).count() == 1, "{from} stands {} times in {text}", text.matches(from).count());
+        ensure!(text.matches(from).count() == 1, "{from} occurs {} times in {text}", text.matches(from).count());
         text = text.replace(from, to);
     }
     let file = folder.join("applied.yaml");
@@ -64,13 +62,13 @@ pub async fn apply_kured(cluster: &Cluster, changes: &[(&str, &str)]) -> Result<
     kubectl(cluster, &["apply", "--server-side", "-f", &file.display().to_string()]).await.map(drop)
 }
 
-/// The way from a folder to the root, for tools that take no absolute path.
+/// The relative path from a directory to the root, for tools that reject absolute paths.
 fn up_from(folder: &Path) -> String {
     let depth = folder.components().count() - 1;
     vec![".."; depth].join("/")
 }
 
-/// The output of a kubectl that has nothing to complain of.
+/// Runs kubectl and returns its stdout. Fails if it writes to stderr.
 async fn kubectl(cluster: &Cluster, args: &[&str]) -> Result<String> {
     let mut command = Command::new(cluster.kubectl());
     command.env("KUBECONFIG", cluster.kubeconfig_path()).env("HOME", cluster.folder()).args(args);
@@ -80,24 +78,24 @@ async fn kubectl(cluster: &Cluster, args: &[&str]) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Both partners, and the way between them.
+/// maint, kured, and the Service between them.
 pub struct Partners {
     pub cluster: Arc<Cluster>,
     pub maint: Maint,
     pub kureds: Kureds,
     pub service: Service,
-    /// Boot IDs and instant from which is counted.
+    /// The baseline for all checks: boot IDs and audit log position.
     boots: BTreeMap<String, String>,
     mark: String,
 }
 
 impl Partners {
-    /// Installed both; nothing runs yet. `maint` is what the replicas are.
+    /// Installs kured next to `maint`. Starts nothing.
     pub async fn install(cluster: &Arc<Cluster>, maint: Maint, changes: &[(&str, &str)]) -> Result<Self> {
         Self::install_with(cluster, maint, changes, &[]).await
     }
 
-    /// The same with flags that only the processes have, and that their pods do not show.
+    /// Like `install`, with `hidden` flags that the processes use but their pods do not show.
     pub async fn install_with(
         cluster: &Arc<Cluster>,
         maint: Maint,
@@ -116,14 +114,14 @@ impl Partners {
         Ok(partners)
     }
 
-    /// Starts both replicas, the first of which leads.
+    /// Starts both replicas. The first becomes the leader.
     pub async fn start_maint(&mut self) -> Result<()> {
         self.maint.start(REPLICAS[0], 1)?;
         self.maint.wait_leader(REPLICAS[0]).await?;
         self.maint.start(REPLICAS[1], 3)
     }
 
-    /// Everything that is counted is counted from now on.
+    /// Resets the baseline for all checks.
     pub fn reset_baseline(&mut self) -> Result<()> {
         self.mark = self.cluster.audit_mark();
         for node in NODES {
@@ -132,12 +130,12 @@ impl Partners {
         Ok(())
     }
 
-    /// What everybody asked of the API servers since then.
+    /// All API requests since the baseline.
     pub fn log(&self) -> Result<Log> {
         self.cluster.audit_since(&self.mark)
     }
 
-    /// The nodes that booted since then.
+    /// The nodes that booted since the baseline.
     pub fn booted(&self) -> Result<BTreeSet<String>> {
         let mut booted = BTreeSet::new();
         for (node, before) in &self.boots {
@@ -148,7 +146,7 @@ impl Partners {
         Ok(booted)
     }
 
-    /// Waits until a node's kured has logged a text so many times.
+    /// Waits until a node's kured has logged `text` at least `times` times.
     pub async fn wait_logged(&self, node: &str, text: &str, times: usize) -> Result<()> {
         wait::until(QUERIED, format!("`{text}` {times} times in the log of kured on {node}"), || async {
             let log = self.kureds.log(node)?;
@@ -159,9 +157,9 @@ impl Partners {
         .await
     }
 
-    /// Waits until the node has a record that has not ended, and gives its name.
+    /// Waits until the node has an unfinished Maintenance and returns its name.
     pub async fn wait_request(&self, node: &str) -> Result<String> {
-        wait::until(QUERIED, format!("a record of {node}"), || async {
+        wait::until(QUERIED, format!("a Maintenance for {node}"), || async {
             let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
             let over = |record: &&Value| is_finished(record);
             let mine = records.iter().filter(|record| record["spec"]["nodeName"] == node).find(|one| !over(one));
@@ -170,23 +168,23 @@ impl Partners {
         .await
     }
 
-    /// Waits for the end of a record, which must be this one.
+    /// Waits until the run ends with this phase and outcome.
     pub async fn wait_end(&self, name: &str, phase: &str, outcome: &str) -> Result<Value> {
         let record = self.maint.wait_phase(name, phase, RUN).await?;
-        ensure!(record["status"]["outcome"] == outcome, "wanted {outcome}: {}", describe_run(&record));
+        ensure!(record["status"]["outcome"] == outcome, "expected {outcome}: {}", describe_run(&record));
         Ok(record)
     }
 
-    /// Waits until a go for the node is on its way and kept back.
+    /// Waits until the Service is withholding a go from the node.
     pub async fn wait_withheld(&self, node: &str, record: &str) -> Result<()> {
-        wait::until(RUN, format!("a go that is kept back from {node}"), || async {
+        wait::until(RUN, format!("a withheld go for {node}"), || async {
             ensure!(self.service.withheld(node)? == 1, "{}", describe_run(&self.maint.get_run(record).await?));
             Ok(Some(()))
         })
         .await
     }
 
-    /// Waits until kured has taken its lock for the node so many times.
+    /// Waits until kured has taken its lock for the node `times` times.
     pub async fn wait_locks(&self, node: &str, record: &str, times: usize) -> Result<()> {
         wait::until(RUN, format!("lock {times} of {node}"), || async {
             let count = acquired(&self.log()?, node).len();
@@ -196,7 +194,7 @@ impl Partners {
         .await
     }
 
-    /// One lock of kured's and one cordon, taken off once.
+    /// Checks for exactly one kured lock, one cordon and one uncordon.
     pub fn ensure_once(&self, node: &str) -> Result<()> {
         let log = self.log()?;
         let (locks, cordons) = (acquired(&log, node).len(), cordon_changes(&log, node));
@@ -204,35 +202,35 @@ impl Partners {
         Ok(())
     }
 
-    /// How often a node's kured was told something.
+    /// The number of responses that a node's kured has received.
     pub fn response_count(&self, node: &str) -> usize {
         self.service.responses().iter().filter(|received| received.node == node).count()
     }
 
-    /// Kills the leader and starts it anew, as whoever is left may have its Lease at once; gives its term.
+    /// Kills and restarts the leader, freeing its Lease. Returns the old term.
     pub async fn restart_leader(&mut self) -> Result<i64> {
         let (leader, term) = self.maint.kill_leader().await?;
         self.maint.start(&leader, if leader == REPLICAS[0] { 1 } else { 3 })?;
         Ok(term)
     }
 
-    /// kured's lock as it stands.
+    /// The current value of kured's lock.
     pub async fn lock_text(&self) -> Result<Option<String>> {
         let daemonset = self.cluster.any_client().await?.get(DAEMONSET).await?;
         Ok(daemonset["metadata"]["annotations"][LOCK].as_str().map(String::from))
     }
 
-    /// Writes kured's lock, as somebody who has no business with it.
+    /// Overwrites kured's lock as an unrelated client.
     pub async fn write_lock(&self, text: Option<&str>) -> Result<()> {
         let body = json!({ "metadata": { "annotations": { LOCK: text } } });
         self.cluster.any_client().await?.merge(&format!("{DAEMONSET}?fieldManager=somebody"), &body).await.map(drop)
     }
 
-    /// What must be true after whatever happened: nothing is cordoned, no lock is held, no two nodes were away at a
-    /// time, and the nodes that booted are these, each after a go.
+    /// Checks that no cordon or lock is left, that at most one node was cordoned at a time, and that exactly these
+    /// nodes booted, each after a go.
     pub async fn ensure_safe(&self, booted: &[&str]) -> Result<()> {
         let expected: BTreeSet<String> = booted.iter().map(ToString::to_string).collect();
-        ensure!(self.booted()? == expected, "booted {:?}, wanted {expected:?}", self.booted()?);
+        ensure!(self.booted()? == expected, "booted {:?}, expected {expected:?}", self.booted()?);
         wait::until(wait::CONTROLLERS, "a free lock and no cordon", || async {
             let lock = self.lock_text().await?;
             let free = lock.as_deref().is_none_or(|text| text.contains("\"locks\":[]"));
@@ -252,12 +250,12 @@ impl Partners {
     }
 }
 
-/// Whether a record has ended.
+/// Whether a run has ended.
 pub fn is_finished(record: &Value) -> bool {
     matches!(record["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"))
 }
 
-/// No two nodes were cordoned at a time, by whomever.
+/// Checks that no two nodes were cordoned at the same time.
 pub fn one_at_a_time(log: &Log) -> Result<()> {
     let mut cordoned = BTreeSet::new();
     for entry in &log.0 {
@@ -269,12 +267,12 @@ pub fn one_at_a_time(log: &Log) -> Result<()> {
             Some(false) => drop(cordoned.remove(&entry.name)),
             None => {}
         }
-        ensure!(cordoned.len() <= 1, "cordoned at a time: {cordoned:?} at {}", entry.time);
+        ensure!(cordoned.len() <= 1, "cordoned at the same time: {cordoned:?} at {}", entry.time);
     }
     Ok(())
 }
 
-/// The times at which kured took its lock for a node.
+/// The requests with which kured took its lock for a node.
 pub fn acquired<'a>(log: &'a Log, node: &str) -> Vec<&'a Entry> {
     let names = |entry: &Entry| {
         let text = entry.request["metadata"]["annotations"][LOCK].as_str().unwrap_or_default();
@@ -284,14 +282,15 @@ pub fn acquired<'a>(log: &'a Log, node: &str) -> Vec<&'a Entry> {
     kureds.filter(|entry| entry.verb == "update" && entry.code == 200 && names(entry)).collect()
 }
 
-/// Whoever took the lock had heard go just before, and that go had been granted in a record; and who booted had the lock.
+/// Checks that each lock followed a go, that each such go followed a persisted grant, and that each booted node held
+/// the lock.
 fn locks_after_go(log: &Log, received: &[KuredResponse], booted: &BTreeSet<String>) -> Result<()> {
     for node in NODES {
         let locks = acquired(log, node);
         ensure!(!booted.contains(node) || !locks.is_empty(), "{node} booted without kured's lock");
         for lock in locks {
             let last = received.iter().rfind(|one| one.node == node && one.at < lock.time);
-            let last = last.with_context(|| format!("{node} took the lock and was never told anything"))?;
+            let last = last.with_context(|| format!("{node} took the lock without any response"))?;
             ensure!(last.is_go(), "{node} took the lock at {} after {last:?}", lock.time);
             let granted = |entry: &&Entry| {
                 entry.resource == "maintenances/status"
@@ -300,13 +299,14 @@ fn locks_after_go(log: &Log, received: &[KuredResponse], booted: &BTreeSet<Strin
                     && entry.request["spec"]["nodeName"] == node
                     && !entry.request["status"]["intent"].is_null()
             };
-            ensure!(log.0.iter().any(|entry| granted(&entry)), "{node} was told go without a grant: {last:?}");
+            ensure!(log.0.iter().any(|entry| granted(&entry)), "{node} received a go without a grant: {last:?}");
         }
     }
     Ok(())
 }
 
-/// Nothing but what says something: records, reports, Events, proofs, the Lease, `maint-state`, and tokens for the matrix.
+/// Checks that maint wrote only Maintenances, reports, Events, `maint.dev/proven`, the Lease, `maint-state`, and probe
+/// tokens.
 pub fn ensure_only_reporting_writes(log: &Log) -> Result<()> {
     for entry in log.writes() {
         let ours = matches!(
@@ -325,12 +325,12 @@ pub fn ensure_only_reporting_writes(log: &Log) -> Result<()> {
     Ok(())
 }
 
-/// A lock as kured writes it.
+/// A lock in kured's format.
 pub fn lock_of(node: &str) -> String {
     json!({ "nodeID": node, "metadata": { "unschedulable": false }, "created": now(), "TTL": 0 }).to_string()
 }
 
-/// An error that says which of several things went wrong.
+/// Prefixes an error with the name of its table row.
 pub fn named<T>(row: &str, result: Result<T>) -> Result<T> {
     result.map_err(|error| anyhow!("{row}: {error:#}"))
 }

@@ -1,4 +1,4 @@
-//! The real `maint matrix` on the real control plane: every fault is named exactly, by its kind, and so is its end.
+//! Runs `maint matrix` on the real control plane. Each fault must be classified exactly, and so must its recovery.
 
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl Report {
         self.0["cells"].as_array().map_or(&[], Vec::as_slice)
     }
 
-    /// Rows of API servers: `.` green, `x` broken, `u` unhealthy, `d` server down, `?` unknown.
+    /// One row per API server: `.` reachable, `x` broken, `u` unhealthy, `d` server down, `?` unknown.
     fn symbols(&self) -> String {
         let sign = |cell: &Value| match cell["verdict"].as_str() {
             Some("green") => '.',
@@ -49,14 +49,14 @@ impl Report {
         self.cells().chunks(NODES).map(|row| row.iter().map(sign).collect()).collect::<Vec<String>>().join(" ")
     }
 
-    /// It has exactly these cells and this shape, and says these words.
+    /// Checks the cells and the shape, and that the report contains `text`.
     pub fn ensure_matches(&self, symbols: &str, shape: &str, text: &str) -> Result<()> {
         let fits = self.symbols() == symbols && self.0["shape"] == shape && self.0.to_string().contains(text);
-        ensure!(fits, "wanted `{symbols}`, {shape}, `{text}`; got `{}`: {}", self.symbols(), self.0);
+        ensure!(fits, "expected `{symbols}`, {shape}, `{text}`; found `{}`: {}", self.symbols(), self.0);
         Ok(())
     }
 
-    /// The places of the cells that took so long or longer.
+    /// The indexes of the cells that took at least `time`.
     fn slower_than(&self, time: Duration) -> Vec<usize> {
         let slow = |cell: &Value| cell["milliseconds"].as_u64().map(Duration::from_millis) >= Some(time);
         self.cells().iter().enumerate().filter(|(_, cell)| slow(cell)).map(|(place, _)| place).collect()
@@ -70,7 +70,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Starts a `maint matrix -o json` as a watch.
+    /// Starts a `maint matrix -o json` command with `--watch`.
     pub async fn start(cluster: &Cluster, mut command: Command) -> Result<Self> {
         command.args(["--watch", "--every", "1s"]).stdout(Stdio::piped());
         let mut child = cluster.spawn_in_hub(command).await?;
@@ -89,10 +89,10 @@ fn command(cluster: &Cluster, flags: &[&str]) -> Result<Command> {
     Ok(command)
 }
 
-/// One sweep, which must end with this exit code.
+/// Runs one sweep and checks its exit code.
 async fn sweep(cluster: &Cluster, flags: &[&str], exit: i32) -> Result<Report> {
     let output = cluster.run_in_hub(command(cluster, flags)?, SWEEP).await?;
-    ensure!(output.status.code() == Some(exit), "wanted exit code {exit}: {output:?}");
+    ensure!(output.status.code() == Some(exit), "expected exit code {exit}: {output:?}");
     Ok(Report(serde_json::from_slice(&output.stdout)?))
 }
 
@@ -160,7 +160,7 @@ async fn unusual_responses(cluster: Arc<Cluster>) -> Result<()> {
         "unknown",
         "needs the right to `get` `nodes/proxy`",
     )?;
-    // A kubelet's port as an API server: its certificate is of another authority.
+    // Use a kubelet's port as an API server. Its certificate comes from another CA.
     let config = cluster.folder().join("stranger.toml");
     std::fs::write(&config, format!("[control_plane.api_servers]\nworker2 = \"{}:10250\"\n", address(2)))?;
     sweep(&cluster, &["--config", &config.to_string_lossy()], 3).await?.ensure_matches(
@@ -186,7 +186,7 @@ async fn hang(cluster: Arc<Cluster>) -> Result<()> {
     let report = watch.next().await?;
     report.ensure_matches("... ... x..", "pair", "no answer within 12 s")?;
     ensure!(report.slower_than(SOON) == [6], "{}", report.0);
-    // While it hangs, another pair of the same API server is seen to go and to come.
+    // During the hang, the watch still sees another path of the same API server break and recover.
     for (how, symbols, shape, text) in [
         (Tunnel::CutKeepingLive, "... ... xx.", "row", "no tunnel"),
         (Tunnel::Pass, "... ... x..", "several", "pairs come and go: worker3 to worker2"),
@@ -204,12 +204,12 @@ async fn hang(cluster: Arc<Cluster>) -> Result<()> {
     .await?;
     cluster.restore_tunnel(3, "worker1")?;
     let healed = watch.next().await?;
-    // One more probe: its fresh dial, and a connection for the kubelet's health.
+    // One more probe adds a fresh dial and a connection for the kubelet's health check.
     ensure!(healed.symbols() == ALL_REACHABLE && dials()? <= 3, "after {} dials: {}", dials()?, healed.0);
     Ok(())
 }
 
-/// A stopped server leaves the EndpointSlice at once and a killed one stays in it: both are still expected.
+/// A stopped server leaves the EndpointSlice immediately, and a killed one stays in it. The matrix expects both.
 async fn server_down(cluster: Arc<Cluster>) -> Result<()> {
     for how in [Stop::Term, Stop::Kill] {
         cluster.stop_apiserver(3, how).await?;

@@ -1,4 +1,4 @@
-//! The cluster itself: what the doubles and the real controllers make of each other, against measured behaviour.
+//! Checks the test cluster itself: the fakes and the real controllers together must match measured behavior.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ async fn servers(cluster: Arc<Cluster>) -> Result<()> {
         );
         let listed = listed_servers(&client).await?;
         ensure!(listed.len() == NODES, "server {i} lists {listed:?}");
-        // Each has an identity of its own, which it would not have on a shared hostname.
+        // Each server has its own identity. With a shared hostname they would share one.
         let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases?labelSelector=apiserver.kubernetes.io%2Fidentity%3Dkube-apiserver";
         wait::until(wait::SHORT, "three identity leases", || async {
             Ok((client.list(leases).await?.len() == NODES).then_some(()))
@@ -77,7 +77,7 @@ async fn dns(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(2).await?;
     let nodes: BTreeSet<_> = objects::ready_dns_nodes(&client).await?.into_iter().collect();
     ensure!(nodes.len() == 2, "ready DNS endpoints on {nodes:?}");
-    // A pod that is on its way out is not ready any more but still serving, and a new one comes.
+    // A terminating pod is no longer ready but still serving, and it is replaced.
     let pods = client.list("/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns").await?;
     let pod = pods[0]["metadata"]["name"].as_str().context("no DNS pod")?;
     let path = format!("/api/v1/namespaces/kube-system/pods/{pod}");
@@ -183,7 +183,7 @@ async fn longhorn(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// What tells "not installed" from "could not be read".
+/// The responses that distinguish "not installed" from "cannot be read".
 async fn missing_kinds(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let get = |path| client.call(http::Method::GET, path, &[], None);
@@ -196,7 +196,7 @@ async fn missing_kinds(cluster: Arc<Cluster>) -> Result<()> {
     );
     let empty = get("/apis/longhorn.io/v1beta2/namespaces/nowhere/volumes").await?;
     ensure!(empty.status == 200 && empty.json()?["items"] == json!([]), "{empty:?}");
-    // Without rights a missing kind looks just like an existing one.
+    // Without permissions, a missing kind is indistinguishable from an existing one.
     let unprivileged = crate::harness::client::Client::new(&cluster.kubeconfig_of("nobody"), "case").await?;
     let refused = unprivileged.call(http::Method::GET, "/apis/postgresql.cnpg.io/v1/clusters", &[], None).await?;
     ensure!(refused.status == 403, "{refused:?}");
@@ -238,7 +238,7 @@ async fn budget(cluster: Arc<Cluster>) -> Result<()> {
 async fn audit_log(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
     let path = "/api/v1/nodes/worker2";
-    // At different servers: the log is one all the same.
+    // Write through different servers to check that their logs are merged.
     cluster.admin(2, "case-cordon/1").await?.merge(path, &json!({ "spec": { "unschedulable": true } })).await?;
     cluster.admin(3, "case-uncordon/1").await?.strategic(path, &json!({ "spec": { "unschedulable": null } })).await?;
     cluster
@@ -253,12 +253,12 @@ async fn audit_log(cluster: Arc<Cluster>) -> Result<()> {
     let uncordons = log.uncordons("worker2");
     ensure!(uncordons.len() == 1 && uncordons[0].server == 3 && uncordons[0].time > cordons[0].time, "{uncordons:?}");
     ensure!(log.by("case-label").writes().len() == 1 && log.by("admin").writes().len() == 3, "{log:?}");
-    // The doubles write all the time and are not in it.
+    // The fakes write constantly and are excluded from the log.
     ensure!(log.0.iter().all(|entry| !entry.user.starts_with("system:node:") && entry.user != "harness"), "{log:?}");
     Ok(())
 }
 
-// Server 3 in both: no controller hangs on it, so that nobody waits for a lease afterwards.
+// Both cases use server 3. No controller depends on it, so there is no Lease to wait for afterwards.
 async fn stopped_server(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let stopping = cluster.clone();
@@ -273,13 +273,13 @@ async fn stopped_server(cluster: Arc<Cluster>) -> Result<()> {
     cluster.wait_servers().await
 }
 
-/// A frozen server answers nothing, and its node lives on through the others.
+/// A frozen server does not respond, and its node stays Ready through the other servers.
 async fn frozen_server(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     cluster.freeze_apiserver(3);
     let frozen = cluster.client(3).await?.with_timeout(Duration::from_secs(2));
-    ensure!(frozen.get("/readyz").await.is_err(), "a frozen server answered");
-    // Nothing shall happen, and a node that is silent is declared dead after 16 s.
+    ensure!(frozen.get("/readyz").await.is_err(), "a frozen server responded");
+    // Observe for longer than the 16 s after which a silent node is marked unknown.
     wait::consistently(Duration::from_secs(18), || async {
         let node = client.get("/api/v1/nodes/worker3").await?;
         ensure!(is_true(&node, "Ready"), "worker3 was declared dead: {node}");
@@ -297,7 +297,7 @@ async fn program_in_hub(cluster: Arc<Cluster>) -> Result<()> {
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(output.status.success() && text == "node/worker1\nnode/worker2\nnode/worker3\n", "{output:?}");
     ensure!(cluster.maint_binary().is_file(), "no `maint` program");
-    // A service account's token works at every server, with the rights that it has: none.
+    // A service account token authenticates at another server but has no permissions.
     let file = cluster.kubeconfig_for("default", "default").await?;
     let mut command = std::process::Command::new(cluster.kubectl());
     command.args(["--context=server-2", "get", "nodes"]).env("KUBECONFIG", file);

@@ -1,4 +1,4 @@
-//! Probe `pod-log` with the rights of `deploy/pod-log`: what it can tell, and how long that takes.
+//! Tests the `pod-log` probe with the permissions of `deploy/pod-log`: what it detects, and how quickly.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ const SETTINGS: &str = "matrix.probe = \"pod-log\"";
 const PODS: &str = "/api/v1/namespaces/maint-probe/pods";
 const MATRIX: &[&str] = &["matrix", "--probe-account", "maint-probe", "-o", "json"];
 
-/// The manifests, settings with time for the probe, and the service's kubeconfig.
+/// Applies the manifests and extends the timeouts for the probe. Also returns the service's kubeconfig.
 async fn install(cluster: &Arc<Cluster>) -> Result<(Maint, PathBuf)> {
     apply(cluster, "tests/fixtures/deploy-pod-log", &[]).await?;
     wait_served(cluster).await?;
@@ -53,7 +53,7 @@ async fn wait_pods(cluster: &Cluster, count: usize) -> Result<()> {
     .await
 }
 
-/// The path by which the probe asks for a node.
+/// The URL path that the probe requests for a node.
 async fn log_of(cluster: &Cluster, node: &str) -> Result<String> {
     let pods = cluster.client(1).await?.list(&format!("{PODS}?fieldSelector=spec.nodeName%3D{node}")).await?;
     let name = pods.first().and_then(|pod| pod["metadata"]["name"].as_str()).context("no pod")?;
@@ -74,7 +74,7 @@ async fn least_privilege(cluster: Arc<Cluster>) -> Result<()> {
         let response = Client::new(who, "case").await?.call(Method::GET, path, &[], None).await?;
         ensure!(response.status == code, "{} {path}: {response:?}", who.display());
     }
-    // Whoever forgets the setting gets no green.
+    // Without the probe setting, the result is unknown.
     maint.write_settings("")?;
     maint.cli_as(&service, 1, MATRIX, 4).await.map(drop)
 }
@@ -82,12 +82,12 @@ async fn least_privilege(cluster: Arc<Cluster>) -> Result<()> {
 async fn verdicts(cluster: Arc<Cluster>) -> Result<()> {
     let (maint, service) = install(&cluster).await?;
     let (client, log) = (cluster.client(1).await?, log_of(&cluster, "worker2").await?);
-    // Somebody has just asked, and what is asked right after it is a lie.
+    // A request right after another one reuses its connection and hides the cut.
     for how in [Tunnel::Pass, Tunnel::CutKeepingLive] {
         cluster.cut(1, "worker2", how)?;
         ensure!(client.call(Method::GET, &log, &[], None).await?.status == 200, "{how:?}");
     }
-    // This it cannot see.
+    // This probe cannot detect an unhealthy kubelet.
     cluster.set_kubelet_healthy("worker1", false)?;
     let (mark, start) = (cluster.audit_mark(), Instant::now());
     let mut watch = Watch::start(&cluster, maint.command_as(&service, 1, MATRIX)?).await?;
@@ -116,11 +116,11 @@ async fn verdicts(cluster: Arc<Cluster>) -> Result<()> {
     }
     println!("figure matrix.pod_log.cut_seen {:.1} s", start.elapsed().as_secs_f64());
     let requests = cluster.audit_since(&mark)?;
-    ensure!(requests.0.iter().all(|entry| entry.resource != "nodes/proxy"), "nodes/proxy was asked for");
+    ensure!(requests.0.iter().all(|entry| entry.resource != "nodes/proxy"), "nodes/proxy was requested");
     Ok(())
 }
 
-/// A run looks every few seconds, and still each of its requests for a log is a dial.
+/// A run polls every few seconds, yet each of its log requests causes a new dial.
 async fn run(cluster: Arc<Cluster>) -> Result<()> {
     let (mut maint, _) = install(&cluster).await?;
     cluster.servers_follow(false);

@@ -1,4 +1,4 @@
-//! The whole cluster off and on, and what the service sees between runs, with the rights of the manifests.
+//! Tests a power cycle of the cluster and monitoring between runs, with the permissions of the manifests.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::harness::{Cluster, objects};
 
 const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
 const SENTENCE: &str = "API server worker1 has no session to worker2's agent";
-/// API servers that start, a new leader of the controller manager, and one of maint.
+/// Covers API server startup and leader election for the controller manager and for maint.
 const VERDICT: Limit = Limit::seconds("verdict", 120);
 
 pub fn cases() -> Vec<Case> {
@@ -28,7 +28,7 @@ pub fn cases() -> Vec<Case> {
     vec![case("power::between_runs", between_runs), cycle]
 }
 
-/// A first installation: all nodes unproven, one post-check.
+/// Installs maint for the first time and waits for the post-check that verifies all nodes.
 async fn first_install(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
     deploy::install(cluster).await?;
     let mut maint = Maint::from_manifests_with(cluster, &format!("monitor = {{ {monitor} }}")).await?;
@@ -38,7 +38,7 @@ async fn first_install(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
     Ok(maint)
 }
 
-/// Waits for a report with these words in its verdict line; gives its name.
+/// Waits for a report with this verdict whose message contains `fragment`, and returns its name.
 async fn report(cluster: &Cluster, fragment: &str, verdict: &str) -> Result<String> {
     wait::until(VERDICT, format!("a report `{fragment}` that is {verdict}"), || async {
         let reports = cluster.any_client().await?.list(REPORTS).await?;
@@ -59,12 +59,14 @@ async fn verified_count(cluster: &Cluster) -> Result<usize> {
 }
 
 async fn wait_all_verified(cluster: &Cluster) -> Result<()> {
-    wait::until(VERDICT, "three proofs", || async { Ok((verified_count(cluster).await? == NODES.len()).then_some(())) })
-        .await
+    wait::until(VERDICT, "three verified nodes", || async {
+        Ok((verified_count(cluster).await? == NODES.len()).then_some(()))
+    })
+    .await
 }
 
 async fn wait_notified(maint: &Maint, report: &str, kinds: &[&str]) -> Result<()> {
-    wait::until(wait::SHORT, format!("messages {kinds:?}"), || async {
+    wait::until(wait::SHORT, format!("notifications {kinds:?}"), || async {
         let got = maint.webhooks.kinds(report);
         if got == kinds { Ok(Some(())) } else { Err(anyhow!("{got:?}")) }
     })
@@ -82,10 +84,10 @@ async fn wait_metrics(lines: &[&str]) -> Result<()> {
     .await
 }
 
-/// By the audit log, of the service and of the verbs; gives the number of writes.
+/// Checks in the audit log that the service and the CLI only reported. Returns the number of writes.
 fn ensure_nothing_was_touched(cluster: &Cluster, mark: &str) -> Result<usize> {
     let log = cluster.audit_since(mark)?.by("maint/");
-    ensure!(log.0.iter().any(Entry::only_marks_verified), "not even a proof is in the log");
+    ensure!(log.0.iter().any(Entry::only_marks_verified), "the log has no write of maint.dev/proven");
     ensure_only_reporting_writes(&log).map(|()| log.writes().len())
 }
 
@@ -114,7 +116,7 @@ async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
     ensure_nothing_was_touched(&cluster, &mark).map(drop)
 }
 
-/// Of sweeps that are over and have nothing to tell, twenty stay.
+/// Only twenty finished sweep reports without pending notifications are retained.
 async fn old_reports_are_pruned(cluster: &Cluster) -> Result<()> {
     let client = cluster.client(1).await?;
     for index in 10..31 {
@@ -129,7 +131,7 @@ async fn old_reports_are_pruned(cluster: &Cluster) -> Result<()> {
     client.get(&format!("{REPORTS}/old-11")).await.map(drop)
 }
 
-/// Waits until `maint post-check` ends with 3, has this line first, and these words in it.
+/// Waits until `maint post-check` exits with 3 and lists check `id` first, with `fragment` in its message.
 async fn wait_first_blocker(cluster: &Cluster, id: &str, fragment: &str) -> Result<()> {
     wait::until(VERDICT, format!("{id} to come first"), || async {
         let run = check::maint(cluster, &cluster.kubeconfig_path(), &["post-check", "--timeout", "0s"]).await?;
@@ -161,7 +163,7 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     cluster.wait_servers().await?;
     maint.start(REPLICAS[0], 1)?;
 
-    // The incident: all is Ready, and one API server does not reach one kubelet.
+    // All nodes are Ready, but one API server cannot reach one kubelet.
     wait_first_blocker(&cluster, "kubelet-reachability", SENTENCE).await?;
     let name = report(&cluster, "kubelet-reachability (KubeletUnreachable)", "blocked").await?;
     wait_notified(&maint, &name, &["post-check"]).await?;
@@ -173,11 +175,11 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     let text = maint.cli(1, &["check", "worker3"], 3).await?;
     ensure!(!text.contains("BLOCKED by control") && text.contains("which a case accepted"), "{text}");
 
-    // Between two faults all is whole for a moment, which is not the service's to see.
+    // The cluster is briefly healthy between two faults, and the service must not see that.
     maint.stop(REPLICAS[0]);
     cluster.restore_tunnel(1, "worker2")?;
     inject_each_fault(&cluster).await?;
-    ensure!(verified_count(&cluster).await? == 0, "a node was proven before all was whole");
+    ensure!(verified_count(&cluster).await? == 0, "a node was verified before the cluster was healthy");
     maint.start(REPLICAS[0], 1)?;
     maint.cli(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
     wait_all_verified(&cluster).await?;
@@ -188,7 +190,7 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// An object that is wrong: collection, object, the line that names it, its words.
+/// Faulty objects, each as (collection, object, check that reports it, expected text).
 fn faulty_objects() -> [(&'static str, Value, &'static str, &'static str); 4] {
     let daemon_sets = "/apis/apps/v1/namespaces/power/daemonsets";
     let unready = |app: &str| {
@@ -249,7 +251,7 @@ async fn inject_each_fault(cluster: &Cluster) -> Result<()> {
     wait_first_blocker(cluster, "databases", "power/db").await?;
     client.delete(database, None).await?;
 
-    // No autoscaler scales what has no replica.
+    // The autoscaler ignores a Deployment with zero replicas.
     client.merge(objects::COREDNS, &json!({ "spec": { "replicas": 0 } })).await?;
     wait_first_blocker(cluster, "coredns-replicas", "DNS").await?;
     client.merge(objects::COREDNS, &json!({ "spec": { "replicas": 2 } })).await.map(drop)

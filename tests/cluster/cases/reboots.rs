@@ -1,4 +1,4 @@
-//! Nodes that go down and come back, and what is left of it in the API.
+//! Tests node reboots in the test cluster and the traces they leave in the API.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ async fn finished_pod(cluster: Arc<Cluster>) -> Result<()> {
     .await
 }
 
-/// Down for less than the grace period: never not Ready, no taint, and the boot ID is the only trace.
+/// A node that is down for less than the grace period stays Ready and untainted. Only its boot ID changes.
 async fn short_reboot(cluster: Arc<Cluster>) -> Result<()> {
     cluster.servers_follow(false);
     cluster.namespace("case-reboot").await?;
@@ -54,7 +54,7 @@ async fn short_reboot(cluster: Arc<Cluster>) -> Result<()> {
     let start = Instant::now();
     let after = wait::until(wait::NODE_STATE, "another boot ID", || async {
         let node = client.get("/api/v1/nodes/worker2").await?;
-        // An observation that breaks the claim ends the wait with the node that broke it.
+        // Also stop waiting on a violation, so that the check below reports it.
         let broken = !is_true(&node, "Ready") || !taints(&node).is_empty();
         Ok((broken || node["status"]["nodeInfo"]["bootID"] != before["status"]["nodeInfo"]["bootID"]).then_some(node))
     })
@@ -71,11 +71,11 @@ async fn short_reboot(cluster: Arc<Cluster>) -> Result<()> {
     .await
 }
 
-/// Down for longer, with its API server: Unknown, tainted, its endpoints not ready, and back with the taint for a moment.
+/// A node that is down for longer, with its API server, becomes Unknown and tainted, and then recovers.
 async fn long_absence(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     cluster.power_off("worker3").await?;
-    ensure!(cluster.client(3).await?.get("/version").await.is_err(), "its API server still answers");
+    ensure!(cluster.client(3).await?.get("/version").await.is_err(), "its API server still responds");
     let start = Instant::now();
     let node = wait::until(wait::NODE_STATE, "worker3 to be unknown", || async {
         let node = client.get("/api/v1/nodes/worker3").await?;
@@ -83,7 +83,7 @@ async fn long_absence(cluster: Arc<Cluster>) -> Result<()> {
     })
     .await?;
     let seconds = start.elapsed().as_secs_f64();
-    // 12 to 17 s; more when the controller-manager was at this very server and had to be started elsewhere.
+    // Usually 12 to 17 s. Longer if the controller manager used this server and had to be restarted elsewhere.
     ensure!((9.0..60.0).contains(&seconds), "unknown after {seconds} s");
     println!("\nfigure node_unknown_after {seconds:.1} s");
     ensure!(condition(&node, "Ready").is_some_and(|ready| ready["reason"] == "NodeStatusUnknown"), "{node}");
@@ -100,10 +100,10 @@ async fn long_absence(cluster: Arc<Cluster>) -> Result<()> {
     cluster.wait_servers().await
 }
 
-/// Server 1 has the controller-manager: another takes over, and finds out about the node although it never led before.
+/// The controller manager uses server 1. Its replacement must detect that the node is down.
 async fn node_of_controllers(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(3).await?;
-    // First a short absence, so that the controller-manager of the second one has only just been started.
+    // Reboot briefly first, so that the controller manager has only just started when the node goes down again.
     cluster.reboot("worker1", 2).await?;
     cluster.wait_servers().await?;
     cluster.power_off("worker1").await?;
@@ -118,7 +118,7 @@ async fn node_of_controllers(cluster: Arc<Cluster>) -> Result<()> {
     cluster.wait_node_back("worker1", Some(&cluster.boot_id("worker1")?)).await
 }
 
-/// The `pod` action: the pod's node goes down under it and comes back with another boot ID, then the pod has succeeded.
+/// The `pod` action: the node goes down, returns with a new boot ID, and the pod then succeeds.
 async fn action_pod(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let before = cluster.boot_id("worker3")?;
@@ -134,12 +134,12 @@ async fn action_pod(cluster: Arc<Cluster>) -> Result<()> {
         Ok((client.get(&format!("{pods}/reboot")).await?["status"]["phase"] == "Succeeded").then_some(()))
     })
     .await?;
-    ensure!(cluster.boot_id("worker3")? != before, "the boot ID is the old one");
+    ensure!(cluster.boot_id("worker3")? != before, "the boot ID did not change");
     cluster.wait_node_back("worker3", Some(&cluster.boot_id("worker3")?)).await?;
     cluster.wait_servers().await
 }
 
-/// As many pods as a node usually may have: the doubles keep up with them.
+/// The fakes keep up with 110 pods, the default maximum of a node.
 async fn many_pods(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace("case-many").await?;
     let client = cluster.client(1).await?;
@@ -161,7 +161,7 @@ async fn many_pods(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Whatever a case leaves behind, the next one finds a healthy cluster.
+/// A reset restores a healthy cluster, whatever a case leaves behind.
 async fn reset_heals(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let damage = json!({ "metadata": { "annotations": { "maint.dev/hold": "test" } }, "spec": { "unschedulable": true,

@@ -1,4 +1,4 @@
-//! Whole runs by the service: who did what is counted in the audit log of the API servers, never taken from maint.
+//! End-to-end runs of the service. The checks use the API servers' audit log, never maint's own reports.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -34,13 +34,15 @@ pub fn cases() -> Vec<Case> {
     all
 }
 
-/// 35 s measured for a reboot of 8 s; more when the scheduler was at the node's API server and starts elsewhere.
+/// A run with an 8 s reboot takes about 35 s, or longer if the scheduler used the node's API server and must restart
+/// elsewhere.
 pub const RUN: Limit = Limit::seconds("run", 150);
-/// The node of most cases. The controller-manager is at another server; the scheduler moves when it reboots.
+/// The target node of most cases. The controller manager uses another server. The scheduler moves when this node
+/// reboots.
 pub const NODE: &str = "worker2";
 const PODS: &str = "/api/v1/namespaces/case-run/pods";
 
-/// Pods that must go from a node, by uid: not those of DaemonSets, and not finished ones.
+/// The uids of the pods to evict from a node, which excludes DaemonSet pods and finished pods.
 pub async fn pods_to_evict(cluster: &Cluster, node: &str) -> Result<BTreeSet<String>> {
     let pods = cluster.any_client().await?.list(&format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}")).await?;
     let daemon = |pod: &Value| pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet";
@@ -79,20 +81,20 @@ pub async fn workload(cluster: &Cluster, terminate_seconds: u64) -> Result<()> {
     Ok(())
 }
 
-/// The uids that evictions named, each of which must be one of `going`; a refused one counts too.
+/// The uids named by all evictions, including rejected ones. Each must be in `to_evict`.
 pub fn evicted(log: &Log, to_evict: &BTreeSet<String>) -> Result<BTreeSet<String>> {
     let mut uids = BTreeSet::new();
     for entry in log.evictions() {
         let uid = entry.request["deleteOptions"]["preconditions"]["uid"].as_str();
         let uid = uid.with_context(|| format!("an eviction without uid: {entry:?}"))?;
-        ensure!(to_evict.contains(uid), "evicted a pod that was not to go: {entry:?}");
+        ensure!(to_evict.contains(uid), "evicted an unexpected pod: {entry:?}");
         uids.insert(uid.to_string());
     }
     Ok(uids)
 }
 
-/// How often the node became unschedulable, and schedulable again. A new leader says `true` once more when it writes
-/// its term into the owner annotation; that is no second cordon.
+/// Counts the node's cordons and uncordons. A new leader sets `unschedulable` again when it writes its term to the
+/// owner annotation, which does not count.
 pub fn cordon_changes(log: &Log, node: &str) -> (usize, usize) {
     let (mut cordoned, mut cordons, mut uncordons) = (false, 0, 0);
     let ours = |entry: &&Entry| entry.stage == "ResponseComplete" && entry.code == 200 && entry.name == node;
@@ -114,7 +116,7 @@ pub fn reboots(log: &Log) -> usize {
     log.writes().iter().filter(created).filter(|entry| !entry.name.ends_with("-preflight")).count()
 }
 
-/// The node as a run leaves it: schedulable, without owner, its boot proven.
+/// Checks that the node is schedulable, has no owner, and that its current boot is verified.
 pub async fn ensure_released(cluster: &Cluster, node: &str) -> Result<()> {
     let object = cluster.any_client().await?.get(&format!("/api/v1/nodes/{node}")).await?;
     let annotations = &object["metadata"]["annotations"];
@@ -125,7 +127,7 @@ pub async fn ensure_released(cluster: &Cluster, node: &str) -> Result<()> {
     Ok(())
 }
 
-/// A whole reboot: proof in the record, one boot, one cordon, one uncordon, evictions of those that were to go.
+/// Checks the status of a successful reboot: outcome, boot IDs, matrix, drain, DNS and phases.
 pub fn ensure_rebooted(record: &Value, before: &str, after: &str, planned: usize) -> Result<()> {
     let status = &record["status"];
     let details = describe_run(record);
@@ -135,7 +137,7 @@ pub fn ensure_rebooted(record: &Value, before: &str, after: &str, planned: usize
         "{} {details}",
         status["node"]
     );
-    ensure!(before != after, "the boot ID is the old one: {details}");
+    ensure!(before != after, "the boot ID did not change: {details}");
     ensure!(status["matrix"] == json!({ "before": "9/9", "after": "9/9" }), "matrix {}", status["matrix"]);
     ensure!(
         status["drain"]["planned"] == planned && status["drain"]["left"].as_i64().unwrap_or(0) == 0,
@@ -165,10 +167,10 @@ pub fn ensure_rebooted(record: &Value, before: &str, after: &str, planned: usize
     Ok(())
 }
 
-/// After its end a record has no finalizer, and its action pod is gone.
+/// Waits until the Maintenance has no finalizer and its action pod is deleted.
 pub async fn ensure_cleaned_up(cluster: &Cluster, maint: &Maint, name: &str) -> Result<()> {
     let client = cluster.any_client().await?;
-    wait::until(wait::SHORT, format!("record {name} to be let go"), || async {
+    wait::until(wait::SHORT, format!("Maintenance {name} to be cleaned up"), || async {
         let record = maint.get_run(name).await?;
         let pods = client.list(&format!("/api/v1/namespaces/{ACTIONS_NAMESPACE}/pods")).await?;
         let left = (record["metadata"]["finalizers"].clone(), pods.len());
@@ -177,7 +179,7 @@ pub async fn ensure_cleaned_up(cluster: &Cluster, maint: &Maint, name: &str) -> 
     .await
 }
 
-/// `maint reboot` by a kubeconfig that names the very API server that goes down with the node.
+/// `maint reboot` with a kubeconfig for the API server that goes down with the node.
 async fn pod_reboots(cluster: Arc<Cluster>) -> Result<()> {
     workload(&cluster, 1).await?;
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
@@ -197,7 +199,7 @@ async fn pod_reboots(cluster: Arc<Cluster>) -> Result<()> {
     ensure_once(&log, 1)?;
     ensure!(evicted(&log, &to_evict)? == to_evict, "not all were evicted");
     ensure!(log.deletes("pods").iter().all(|entry| entry.namespace == ACTIONS_NAMESPACE), "{:?}", log.deletes("pods"));
-    // A standby reads, and looks at the Lease.
+    // The standby only reads.
     let standby = maint.log_since(&mark)?.by(&Maint::user(REPLICAS[1]));
     ensure!(standby.writes().is_empty(), "the standby wrote: {:?}", standby.writes());
     let client = cluster.any_client().await?;
@@ -219,14 +221,14 @@ async fn pod_reboots(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// One cordon, one uncordon, and so many action pods, by whomever.
+/// Checks for one cordon, one uncordon and this many action pods, from any client.
 fn ensure_once(log: &Log, action_pods: usize) -> Result<()> {
     let counts = (log.cordons(NODE).len(), log.uncordons(NODE).len(), reboots(log));
     ensure!(counts == (1, 1, action_pods), "cordons, uncordons, action pods: {counts:?}");
     Ok(())
 }
 
-/// A command that `maint run` starts: it says that it was called, and ends when it may.
+/// A command for `maint run` that records each call and waits for permission to exit.
 struct TestCommand {
     started: PathBuf,
     done: PathBuf,
@@ -247,7 +249,7 @@ impl TestCommand {
         wait::until(RUN, "the command to be called", || async { Ok(self.started.exists().then_some(())) }).await
     }
 
-    /// Lets it end; then it must have been called once.
+    /// Lets the command exit and checks that it was called once.
     fn end(&self) -> Result<()> {
         fs::write(&self.done, "")?;
         let calls = fs::read_to_string(&self.started)?;
@@ -256,8 +258,8 @@ impl TestCommand {
     }
 }
 
-/// `maint run -- COMMAND`, where the leader, too, talks to the API server that goes down: it goes on over another one,
-/// in its term.
+/// `maint run -- COMMAND` while the leader uses the API server that goes down. The leader fails over and keeps its
+/// term.
 async fn command_reboots(cluster: Arc<Cluster>) -> Result<()> {
     workload(&cluster, 1).await?;
     let maint = Maint::up(&cluster, &[], [2, 3]).await?;
@@ -283,13 +285,16 @@ async fn command_reboots(cluster: Arc<Cluster>) -> Result<()> {
     let log = cluster.audit_since(&mark)?;
     ensure_once(&log, 0)?;
     ensure!(evicted(&log, &to_evict)? == to_evict, "not all were evicted");
-    ensure!(maint.leader().await? == leader, "another leader or term: {:?}, was {leader:?}", maint.leader().await?);
+    ensure!(maint.leader().await? == leader, "the leader or term changed: {:?}, was {leader:?}", maint.leader().await?);
     let elsewhere = |entry: &&Entry| entry.server != 2 && entry.resource == "maintenances/status";
-    ensure!(maint.log_since(&mark)?.writes().into_iter().any(|entry| elsewhere(&entry)), "no write past server 2");
+    ensure!(
+        maint.log_since(&mark)?.writes().into_iter().any(|entry| elsewhere(&entry)),
+        "no write through a server other than 2"
+    );
     maint.wait_notified(&name, &["started", "finished"]).await
 }
 
-/// The service is restarted by a command: cordon only, nothing is evicted, the boot ID stays.
+/// A service restart only cordons the node. Nothing is evicted, and the boot ID is unchanged.
 async fn service_restart(cluster: Arc<Cluster>) -> Result<()> {
     workload(&cluster, 1).await?;
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
@@ -319,7 +324,7 @@ async fn service_restart(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified(&name, &["started", "finished"]).await
 }
 
-/// The leader's own API server is killed in the middle of a run, and it is not the node's: the run goes on.
+/// The run continues when the leader's API server, on a node other than the target, is killed.
 async fn leaders_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[], [3, 1]).await?;
     let leader = maint.leader().await?;
@@ -334,13 +339,13 @@ async fn leaders_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     cluster.start_apiserver(3)?;
     let record = maint.wait_phase("restart-2", "Succeeded", RUN).await?;
     ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
-    ensure!(maint.leader().await? == leader, "another leader or term: {:?}, was {leader:?}", maint.leader().await?);
+    ensure!(maint.leader().await? == leader, "the leader or term changed: {:?}, was {leader:?}", maint.leader().await?);
     ensure_released(&cluster, NODE).await?;
     maint.wait_notified("restart-2", &["started", "go", "finished"]).await
 }
 
-/// One server cannot reach the node after its reboot: held, cordoned, nothing is touched. Mended, it ends by itself,
-/// although another node has died meanwhile.
+/// One server cannot reach the node after its reboot, so the run is Held and the node stays cordoned. Once the path is
+/// restored the run finishes, even though another node has failed meanwhile.
 async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[("verify_timeout_seconds", 20)], [1, 3]).await?;
     let start_mark = cluster.audit_mark();
@@ -351,10 +356,10 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     let record = maint.wait_phase(&name, "Held", RUN).await?;
     ensure!(record["status"]["outcome"] == "KubeletUnreachable", "{}", describe_run(&record));
     let message = record["status"]["message"].as_str().unwrap_or("");
-    ensure!(message.contains("worker1") && message.contains(NODE), "the pair is not named: {message}");
+    ensure!(message.contains("worker1") && message.contains(NODE), "the path is not named: {message}");
     maint.wait_notified(&name, &["started", "held"]).await?;
     ensure!(maint.webhooks.texts()[1].contains("HELD"), "{:?}", maint.webhooks.texts());
-    // Another node dies. Its absence takes some 16 s to be seen, in which nothing but our own objects is written.
+    // Another node fails. Detection takes about 16 s, during which maint writes only its own objects.
     let mark = cluster.audit_mark();
     cluster.power_off("worker3").await?;
     let client = cluster.client(1).await?;
@@ -388,7 +393,7 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified(&name, &["started", "held", "finished"]).await
 }
 
-/// Nothing but records, Events, the Lease and `maint-state`.
+/// Checks that only Maintenances, Events, the Lease and `maint-state` were written.
 pub fn ensure_only_own_writes(log: &Log) -> Result<()> {
     for entry in log.writes() {
         let own = matches!(entry.resource.as_str(), "maintenances" | "maintenances/status" | "events" | "leases")

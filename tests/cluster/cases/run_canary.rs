@@ -1,5 +1,5 @@
-//! The canary with the rights of the manifests. The kubelet double starts its pod; the case runs the pod's own arguments
-//! against DNS on loopback, and ends the pod with what came of it.
+//! Tests the canary with the permissions of the manifests. The fake kubelet starts the pod. The case runs the pod's
+//! arguments against a DNS server on loopback and completes the pod with the result.
 
 #[path = "../../it/canary/server.rs"]
 mod server;
@@ -57,7 +57,7 @@ async fn wait_gone(cluster: &Cluster) -> Result<()> {
     wait::until(wait::SHORT, "the canary to go", || async { Ok(client.find(POD).await?.is_none().then_some(())) }).await
 }
 
-/// What was done to the pod, written of the canary, and the uncordon, in order.
+/// The writes to the canary pod, the canary status updates and the uncordon, in order.
 fn order(log: &Log) -> String {
     let item = |entry: &Entry| match entry.request["status"]["canary"].as_object() {
         _ if entry.namespace == CANARY => Some(entry.verb.clone()),
@@ -105,7 +105,7 @@ async fn holds_and_is_retried(cluster: Arc<Cluster>) -> Result<()> {
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, NAME).await?;
     wait_gone(&cluster).await?;
-    // A new leader writes its term on the node first, and may delete the pod in that step.
+    // A new leader writes its term to the node first, and may delete the pod in that step.
     let done =
         order(&cluster.audit_since(&mark)?.by(&Maint::user("maint"))).replace("uncordon delete", "delete uncordon");
     ensure!(done == "1:begun create 1:CanaryFailed delete 2:begun create 2:Passed delete uncordon", "{done}");

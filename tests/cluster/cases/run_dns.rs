@@ -1,4 +1,4 @@
-//! The DNS figures of a run, from the real endpoint slice controller, against a watch of the case's own.
+//! Compares a run's DNS statistics, which come from the real EndpointSlice controller, with an independent watch.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -20,11 +20,11 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// No waiting for what these cases do not look at.
+/// Settings that skip the waits these cases do not test.
 pub const QUICK: &[(&str, u64)] = &[("sweeps", 1), ("settle_for_seconds", 0)];
 const NAME: &str = "dns";
 
-/// Seconds for which fewer than `replicas` endpoints are ready, the next time that it happens.
+/// Waits for the next period with fewer than `replicas` ready endpoints and returns its duration in seconds.
 async fn dip(mut slices: WatchEvents, replicas: usize) -> Result<f64> {
     let mut since = None;
     loop {
@@ -38,7 +38,8 @@ async fn dip(mut slices: WatchEvents, replicas: usize) -> Result<f64> {
     }
 }
 
-/// Drains a node with a DNS pod, until the record has its replacement; gives the seconds that this took to be ready.
+/// Drains a node with a DNS pod until the status shows the replacement. Returns the seconds until the replacement was
+/// ready.
 async fn drain(cluster: &Cluster, maint: &Maint, replicas: usize) -> Result<f64> {
     let client = cluster.any_client().await?;
     let nodes = wait::until(wait::CONTROLLERS, format!("{replicas} DNS endpoints"), || async {
@@ -53,7 +54,8 @@ async fn drain(cluster: &Cluster, maint: &Maint, replicas: usize) -> Result<f64>
     Ok(seconds)
 }
 
-/// Ends the run, whose last message and story must say `words`; gives its figures, and the numbers of its events.
+/// Finishes the run and checks that its notifications and `maint show` contain `fragment`. Returns the DNS statistics
+/// and the ready count of each event.
 async fn finish(maint: &Maint, figure: &str, dip: f64, fragment: &str) -> Result<(Value, Value)> {
     maint.cli(1, &["done", NAME, "--as", "a case"], 0).await?;
     let dns = maint.wait_phase(NAME, "Succeeded", RUN).await?["status"]["dns"].take();
@@ -81,7 +83,7 @@ async fn one_replica(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.any_client().await?;
     client.delete(COREDNS_HPA, None).await?;
     client.merge(COREDNS, &json!({ "spec": { "replicas": 1 } })).await?;
-    // These gates are there to prevent just this.
+    // These gates would block this scenario.
     let gates = "[gates]\ncoredns-replicas = \"warn\"\ncoredns-spread = \"warn\"";
     let mut maint = Maint::install_with(&cluster, QUICK, gates).await?;
     maint.start(REPLICAS[0], 1)?;
@@ -91,8 +93,8 @@ async fn one_replica(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_leader(REPLICAS[1]).await?;
     let (dns, events) = finish(&maint, "one_replica", dip, "NO DNS for ").await?;
     ensure!(dns["minReady"] == 0 && dns["unknownSeconds"] != 0 && events == json!([1, 0, 1, null, 1]), "{dns}");
-    // Rounded up, and two watches do not hear at the same instant.
+    // The value is rounded up, and the two watches receive events at slightly different times.
     let zero = dns["zeroReadySeconds"].as_f64().context("no seconds")?;
-    ensure!(zero > 0.0 && (dip - 0.5..dip + 1.5).contains(&zero), "away for {dip:.2} s: {dns}");
+    ensure!(zero > 0.0 && (dip - 0.5..dip + 1.5).contains(&zero), "unavailable for {dip:.2} s: {dns}");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Leaders that die or freeze in the middle of a run.
+//! Cases in which the leader dies or freezes during a run.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,10 +25,10 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// Every phase before the end.
+/// All non-terminal phases.
 const PHASES: [&str; 8] =
     ["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling"];
-/// Deadlines run on while nobody leads.
+/// Deadlines keep running while there is no leader.
 const LONG_TIMEOUTS: [(&str, u64); 4] = [
     ("drain_timeout_seconds", 240),
     ("handover_timeout_seconds", 240),
@@ -36,7 +36,7 @@ const LONG_TIMEOUTS: [(&str, u64); 4] = [
     ("verify_timeout_seconds", 240),
 ];
 
-/// One run, and its leader is killed once in each phase: whoever is left goes on, and nothing is done twice.
+/// The leader is killed once in each phase. The next leader continues, and no step is repeated.
 async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     workload(&cluster, 2).await?;
     let mut maint = Maint::up(&cluster, &LONG_TIMEOUTS, [1, 3]).await?;
@@ -46,7 +46,7 @@ async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     let mut killed = Vec::new();
     for phase in PHASES {
         let record = maint.wait_phase("killed-1", phase, RUN).await?;
-        let (leader, term) = maint.leader().await?.context("nobody leads")?;
+        let (leader, term) = maint.leader().await?.context("no leader")?;
         maint.kill(&leader);
         let now = maint.get_run("killed-1").await?;
         ensure!(now["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&now));
@@ -65,12 +65,11 @@ async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(cordon_changes(&log, NODE) == (1, 1), "cordons and uncordons: {:?} {killed:?}", cordon_changes(&log, NODE));
     ensure!(reboots(&log) == 1, "{} action pods, killed in {killed:?}", reboots(&log));
     ensure!(evicted(&log, &to_evict)? == to_evict, "not all were evicted");
-    // Of two leaders the second says the same again, under the same ids.
+    // A new leader may resend a notification, with the same ID.
     maint.wait_notified("killed-1", &["started", "finished"]).await
 }
 
-/// A leader that is frozen past its Lease and goes on finds out before it does harm: while it evicts, and while it is
-/// about to act.
+/// A leader that resumes after its Lease has expired does no harm, both while it evicts and just before the action.
 async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
     workload(&cluster, 6).await?;
     let mut maint = Maint::up(&cluster, &LONG_TIMEOUTS, [1, 3]).await?;
@@ -81,8 +80,8 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
         println!("\nfigure late_writes_of_leader_frozen_in_{phase} {}", late.len());
         ensure!(late.len() <= 1, "{late:?}");
         for entry in &late {
-            // An eviction carries the uid of a pod that was to go anyway, which is checked below.
-            ensure!(entry.code >= 400 || entry.resource == "pods/eviction", "it went through: {entry:?}");
+            // An eviction is harmless because it names the uid of a pod that was to be evicted anyway (checked below).
+            ensure!(entry.code >= 400 || entry.resource == "pods/eviction", "a stale write succeeded: {entry:?}");
         }
     }
     let record = maint.wait_phase("frozen-1", "Succeeded", RUN).await?;
@@ -95,12 +94,12 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Freezes the leader in a phase until the other one has written its term, lets it go on, and starts it anew once it has
-/// ended. Gives what it still sent after the first write of the new term.
+/// Freezes the leader in a phase until the other replica has written its term, then resumes it and restarts it once it
+/// exits. Returns the writes it sent after the first write of the new term.
 async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) -> Result<Vec<Entry>> {
     maint.wait_phase("frozen-1", phase, RUN).await?;
     let mark = cluster.audit_mark();
-    let (old, old_term) = maint.leader().await?.context("nobody leads")?;
+    let (old, old_term) = maint.leader().await?.context("no leader")?;
     maint.freeze(&old, true);
     let new = Maint::other(&old);
     let new_term = maint.wait_leader(new).await?;
@@ -108,7 +107,7 @@ async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) ->
     let has_term = |record: &Value| record["status"]["term"].as_i64() == Some(new_term);
     maint.wait_run("frozen-1", "the new term", RUN, has_term).await?;
     maint.freeze(&old, false);
-    wait::until(wait::CONTROLLERS, "the old leader to end", || {
+    wait::until(wait::CONTROLLERS, "the old leader to exit", || {
         let ended = maint.has_exited(&old);
         async move { Ok(ended.then_some(())) }
     })
@@ -123,8 +122,8 @@ async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) ->
     Ok(late.filter(|entry| entry.time >= since && !reads(entry) && entry.resource != "leases").collect())
 }
 
-/// Waits until the log has what was asked before: an API server writes a request down when it is over, and what was asked
-/// of it last comes last.
+/// Waits until the audit log contains all earlier requests. A server logs requests as they complete, so this sends each
+/// server a marker and waits for it.
 async fn flush_audit_log(cluster: &Cluster) -> Result<()> {
     let mark = cluster.audit_mark();
     for i in 1..=NODES {

@@ -1,4 +1,4 @@
-//! Runs that meet a person's cordon, or a budget that allows nothing.
+//! Runs that encounter a user's cordon or a budget that allows no disruption.
 
 use std::sync::Arc;
 
@@ -18,12 +18,13 @@ async fn node(cluster: &Cluster) -> Result<Value> {
     cluster.any_client().await?.get(&format!("/api/v1/nodes/{NODE}")).await
 }
 
-/// Waits until maint has looked at the node again: a change of it wakes the leader, which reads all that its gates ask.
+/// Waits until maint has polled again. A change to the node wakes the leader, which then reads the sources of all
+/// gates.
 async fn wait_next_poll(cluster: &Cluster, maint: &Maint) -> Result<()> {
     let mark = cluster.audit_mark();
     let touch = json!({ "metadata": { "annotations": { "test/nudge": mark } } });
     cluster.any_client().await?.merge(&format!("/api/v1/nodes/{NODE}"), &touch).await?;
-    wait::until(wait::SHORT, "another look", || async {
+    wait::until(wait::SHORT, "the next poll", || async {
         let log = maint.log_since(&mark)?;
         let read = log.0.iter().any(|entry| entry.verb == "list" && entry.resource == "volumes" && entry.code == 200);
         Ok(read.then_some(()))
@@ -31,7 +32,7 @@ async fn wait_next_poll(cluster: &Cluster, maint: &Maint) -> Result<()> {
     .await
 }
 
-/// An unattended record waits; a manual one is allowed, and leaves the cordon.
+/// An unattended run waits. A manual run proceeds and leaves the cordon in place.
 async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
     let kubectl = cluster.admin(1, "kubectl").await?;
@@ -51,7 +52,7 @@ async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     let record = maint.get_run("wish-1").await?;
     ensure!(record["status"]["phase"] == "Pending" && blocked(&record), "{}", describe_run(&record));
     let log = maint.log_since(&mark)?;
-    ensure_only_own_writes(&log).context("for a wish that is blocked")?;
+    ensure_only_own_writes(&log).context("for a blocked request")?;
     maint.cli(1, &["cancel", "wish-1", "--as", "a case"], 0).await?;
     maint.wait_phase("wish-1", "Cancelled", wait::SHORT).await?;
 
@@ -63,9 +64,9 @@ async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     let warned = record["status"]["warnings"].as_array().is_some_and(|all| {
         all.iter().any(|warning| warning.as_str().is_some_and(|text| text.contains("that cordon stays")))
     });
-    ensure!(warned, "not said that the cordon stays: {}", describe_run(&record));
+    ensure!(warned, "no warning that the cordon stays: {}", describe_run(&record));
     let node = node(&cluster).await?;
-    ensure!(node["spec"]["unschedulable"] == true, "the person's cordon is gone");
+    ensure!(node["spec"]["unschedulable"] == true, "the user's cordon was removed");
     ensure!(
         node["metadata"]["annotations"]["maint.dev/owner"].is_null(),
         "owner left: {}",
@@ -76,7 +77,7 @@ async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// A pod that is not Ready holds the budget: at the drain's deadline all is put back.
+/// An unready pod uses up the budget, so maint rolls back at the drain deadline.
 async fn budget_backs_out(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace("case-run").await?;
     cluster.deployment("case-run", "shop", 6, &json!({})).await?;
@@ -118,14 +119,14 @@ async fn budget_backs_out(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(node["metadata"]["annotations"]["maint.dev/owner"].is_null(), "owner left");
     let log = cluster.audit_since(&mark)?;
     evicted(&log, &to_evict)?;
-    // The budget is asked before its pods are, so that none is sent that must be refused.
+    // maint reads the budget first and sends no eviction that is certain to be rejected.
     let shop = log.evictions().into_iter().filter(|entry| entry.namespace == "case-run").collect::<Vec<_>>();
     ensure!(shop.is_empty(), "{shop:?}");
     let changes = (log.cordons(NODE).len(), log.uncordons(NODE).len(), reboots(&log));
     ensure!(changes == (1, 1, 0), "cordons, uncordons, action pods: {changes:?}");
     ensure!(
         log.deletes("pods").iter().all(|entry| entry.name.ends_with("-preflight")),
-        "deleted around the budget: {:?}",
+        "deleted pods, bypassing the budget: {:?}",
         log.deletes("pods")
     );
     maint.wait_notified(&name, &["started", "backed-out"]).await

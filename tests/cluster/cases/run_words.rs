@@ -1,5 +1,5 @@
-//! What people say while a run is at work: resume, halt and unhalt, hold and release. And what is told of it: Events as
-//! kubectl shows them, and the leader's memory.
+//! Operator commands during a run: resume, halt, unhalt, hold and release. Also checks the run's Events and the
+//! leader's persisted state.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -28,20 +28,20 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// Long enough for another look, which is due every 10 s.
+/// Longer than the 10 s poll interval.
 const NEXT_POLL: Duration = Duration::from_secs(13);
 
-/// Nothing shall happen: the record stays in its phase while it is looked at again.
+/// Checks that the run stays in its phase across the next poll.
 async fn ensure_stays_in(maint: &Maint, name: &str, phase: &str) -> Result<()> {
     wait::consistently(NEXT_POLL, || async {
         let record = maint.get_run(name).await?;
-        ensure!(record["status"]["phase"] == phase, "it moved: {}", describe_run(&record));
+        ensure!(record["status"]["phase"] == phase, "the phase changed: {}", describe_run(&record));
         Ok(())
     })
     .await
 }
 
-/// A run whose node one API server cannot reach after its reboot, up to Held.
+/// Starts a reboot, breaks one path to the node, and waits for Held.
 async fn broken_run(cluster: &Cluster, maint: &Maint) -> Result<String> {
     maint.cli(1, &["reboot", NODE, "--action", "pod", "--yes", "--as", "a case", "--detach"], 0).await?;
     let name = maint.only_run().await?;
@@ -57,7 +57,8 @@ fn counts(log: &Log) -> (usize, usize, usize) {
     (cordons, uncordons, reboots(log))
 }
 
-/// `maint resume` while the pair is still broken: proven anew, not uncordoned, held again. Mended and resumed, it ends.
+/// With the path still broken, `maint resume` verifies again and returns to Held without an uncordon. After a repair
+/// and another resume, the run succeeds.
 async fn resume_held(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[("verify_timeout_seconds", 15)], [1, 3]).await?;
     let mark = cluster.audit_mark();
@@ -80,7 +81,7 @@ async fn resume_held(cluster: Arc<Cluster>) -> Result<()> {
     check_persisted_state(&cluster, &maint, &mark).await
 }
 
-/// Pods that end slowly, one at a time.
+/// Creates pods that terminate slowly, one at a time.
 async fn slow_drain(cluster: &Cluster) -> Result<()> {
     workload(cluster, 4).await?;
     let budget = json!({ "apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": { "name": "app-budget" },
@@ -94,7 +95,7 @@ async fn slow_drain(cluster: &Cluster) -> Result<()> {
     .await
 }
 
-/// Halted in the middle of a drain: nothing of ours happens any more, the node stays as it is; unhalted it goes on.
+/// A halt during the drain stops all changes and leaves the node as it is. The run continues after unhalt.
 async fn halt_draining(cluster: Arc<Cluster>) -> Result<()> {
     slow_drain(&cluster).await?;
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
@@ -109,7 +110,7 @@ async fn halt_draining(cluster: Arc<Cluster>) -> Result<()> {
     ensure_stays_in(&maint, "halted-1", "Draining").await?;
     ensure_only_own_writes(&maint.log_since(&quiet)?)?;
     let node = cluster.any_client().await?.get(&format!("/api/v1/nodes/{NODE}")).await?;
-    ensure!(node["spec"]["unschedulable"] == true, "put back under a halt");
+    ensure!(node["spec"]["unschedulable"] == true, "rolled back while halted");
     maint.cli(1, &["unhalt"], 0).await?;
     let record = maint.wait_phase("halted-1", "Succeeded", RUN).await?;
     ensure!(describe_run(&record).contains("goes on after a halt of"), "{}", describe_run(&record));
@@ -125,7 +126,7 @@ async fn halt_draining(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified("halted-1", &["started", "finished"]).await
 }
 
-/// Halted while held: although it heals, nothing moves until unhalt.
+/// A Held run that is halted stays Held until unhalt, even if the fault is resolved.
 async fn halt_held(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[("verify_timeout_seconds", 15)], [1, 3]).await?;
     let mark = cluster.audit_mark();
@@ -145,7 +146,7 @@ async fn halt_held(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified(&name, &["started", "held", "finished"]).await
 }
 
-/// On hold in the middle of a drain: called off, and the cordon stays for whoever holds the node.
+/// A hold during the drain cancels the run and leaves the cordon for the user who holds the node.
 async fn hold_before_commit(cluster: Arc<Cluster>) -> Result<()> {
     slow_drain(&cluster).await?;
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
@@ -158,7 +159,7 @@ async fn hold_before_commit(cluster: Arc<Cluster>) -> Result<()> {
     ensure_cleaned_up(&cluster, &maint, "hold-1").await?;
     let client = cluster.any_client().await?;
     let node = client.get(&format!("/api/v1/nodes/{NODE}")).await?;
-    ensure!(node["spec"]["unschedulable"] == true, "the cordon of a node on hold was taken off");
+    ensure!(node["spec"]["unschedulable"] == true, "the cordon of a node on hold was removed");
     ensure!(node["metadata"]["annotations"]["maint.dev/owner"].is_null(), "owner left");
     let log = cluster.audit_since(&mark)?;
     ensure!(counts(&log) == (1, 0, 0), "{:?}", counts(&log));
@@ -166,11 +167,11 @@ async fn hold_before_commit(cluster: Arc<Cluster>) -> Result<()> {
     maint.cli(1, &["release", NODE], 0).await?;
     let node = client.get(&format!("/api/v1/nodes/{NODE}")).await?;
     ensure!(node["metadata"]["annotations"]["maint.dev/hold"].is_null(), "still on hold");
-    ensure!(node["spec"]["unschedulable"] == true, "a release is no uncordon");
+    ensure!(node["spec"]["unschedulable"] == true, "release must not uncordon");
     maint.wait_notified("hold-1", &["started", "backed-out"]).await
 }
 
-/// On hold after commit: proven, then held until it is released.
+/// After the commit, a node on hold is verified, and the run stays Held until the release.
 async fn hold_after_commit(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
     let mark = cluster.audit_mark();
@@ -192,9 +193,9 @@ async fn hold_after_commit(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified("hold-2", &["started", "go", "held", "finished"]).await
 }
 
-/// Reasons of the Events that name a record as kubectl asks for them.
+/// The reasons of a Maintenance's Events, selected the way kubectl selects them.
 async fn event_reasons(cluster: &Cluster, record: &Value) -> Result<Vec<String>> {
-    let uid = record["metadata"]["uid"].as_str().context("a record without uid")?;
+    let uid = record["metadata"]["uid"].as_str().context("the Maintenance has no uid")?;
     let path = format!("/api/v1/namespaces/default/events?fieldSelector=involvedObject.uid%3D{uid}");
     let events = cluster.any_client().await?.list(&path).await?;
     Ok(events.iter().filter_map(|event| event["reason"].as_str()).map(String::from).collect())
@@ -210,7 +211,7 @@ async fn describe(cluster: &Cluster, kind: &str, name: &str) -> Result<String> {
     Ok(text)
 }
 
-/// Each phase is told once, of the run and of the node, and kubectl shows both.
+/// Each phase emits one Event for the run and one for the node, and kubectl shows both.
 async fn check_events(cluster: &Cluster, maint: &Maint, name: &str) -> Result<()> {
     let record = maint.get_run(name).await?;
     let expected =
@@ -234,12 +235,12 @@ async fn check_events(cluster: &Cluster, maint: &Maint, name: &str) -> Result<()
     Ok(())
 }
 
-/// The leader remembers the servers and the green matrix, and wrote at most once a minute.
+/// The leader persists the API servers and the last healthy matrix, at most once a minute.
 async fn check_persisted_state(cluster: &Cluster, maint: &Maint, mark: &str) -> Result<()> {
     let path = "/api/v1/namespaces/maint/configmaps/maint-state";
     let client = cluster.any_client().await?;
     // The first writes are a minute apart.
-    let state = wait::until(RUN, "the leader's memory", || async {
+    let state = wait::until(RUN, "the leader's persisted state", || async {
         let state = client.find(path).await?.context("no ConfigMap maint-state")?;
         Ok(state["data"]["last-green-matrix"].is_string().then_some(state))
     })

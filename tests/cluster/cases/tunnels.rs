@@ -1,4 +1,5 @@
-//! The answers of the matrix's two reads, cell by cell, against the tables that maint's verdicts rest on.
+//! Checks the responses to the matrix's two probe requests under each fault. maint's verdicts depend on these
+//! responses.
 
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// The kubelet answered over a fresh connection: its raw 404, nothing of the API server in it.
+/// Whether this is the kubelet's raw 404 over a fresh connection, without the API server's headers.
 fn is_reachable(response: &ApiResponse) -> bool {
     response.version == Version::HTTP_11
         && response.status == 404
@@ -36,7 +37,7 @@ fn is_reachable(response: &ApiResponse) -> bool {
         && !response.has_audit_id()
 }
 
-/// The API server could not dial: its own Status, with the audit ID that all of its answers have.
+/// Whether this is the API server's own Status for a failed dial. All its responses have an audit ID.
 fn is_broken(response: &ApiResponse) -> bool {
     response.status == 500 && response.has_audit_id() && response.message().starts_with("error dialing backend: ")
 }
@@ -57,10 +58,10 @@ async fn healthy_matrix(cluster: Arc<Cluster>) -> Result<()> {
             let before = cluster.connects(i, &node)?;
             expect_reachable(&client, &node).await?;
             let between = cluster.connects(i, &node)?;
-            ensure!(between > before, "server {i} did not dial {node} anew");
-            // The plain read uses the connection that is kept.
+            ensure!(between > before, "server {i} did not dial {node} again");
+            // The plain request reuses the pooled connection.
             client.plain_healthz(&node).await?;
-            ensure!(cluster.connects(i, &node)? == between, "the plain read of server {i} dialled {node} anew");
+            ensure!(cluster.connects(i, &node)? == between, "the plain request of server {i} dialed {node} again");
         }
     }
     Ok(())
@@ -89,7 +90,7 @@ async fn cut_keeping_live(cluster: Arc<Cluster>) -> Result<()> {
     expect_reachable(&client, "worker3").await?;
     cluster.cut(2, "worker3", Tunnel::CutKeepingLive)?;
     let plain = client.plain_healthz("worker3").await?;
-    ensure!(plain.status == 200 && plain.body == "ok", "the kept connection should lie: {plain:?}");
+    ensure!(plain.status == 200 && plain.body == "ok", "the pooled connection should hide the cut: {plain:?}");
     let fresh = client.fresh_dial("worker3").await?;
     ensure!(is_broken(&fresh), "fresh dial: {fresh:?}");
     cluster.restore_tunnel(2, "worker3")?;
@@ -101,9 +102,9 @@ async fn hang(cluster: Arc<Cluster>) -> Result<()> {
     expect_reachable(&client, "worker1").await?;
     cluster.cut(3, "worker1", Tunnel::Hang)?;
     for response in [client.fresh_dial("worker1").await, client.plain_healthz("worker1").await] {
-        ensure!(response.is_err(), "an answer through a hanging proxy: {response:?}");
+        ensure!(response.is_err(), "a response through a hanging proxy: {response:?}");
     }
-    // The server itself is fine, and so are its other tunnels.
+    // The server and its other tunnels stay healthy.
     ensure!(client.call(http::Method::GET, "/readyz", &[], None).await?.status == 200, "/readyz");
     expect_reachable(&client, "worker2").await?;
     cluster.restore_tunnel(3, "worker1")?;
@@ -114,9 +115,9 @@ async fn server_killed(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(3).await?;
     expect_reachable(&client, "worker1").await?;
     cluster.stop_apiserver(3, Stop::Kill).await?;
-    ensure!(client.fresh_dial("worker1").await.is_err(), "a killed server answered a fresh dial");
-    ensure!(client.plain_healthz("worker1").await.is_err(), "a killed server answered");
-    // Listed for some time yet: "three are listed" proves nothing just after a crash.
+    ensure!(client.fresh_dial("worker1").await.is_err(), "a killed server responded to a fresh dial");
+    ensure!(client.plain_healthz("worker1").await.is_err(), "a killed server responded");
+    // A crashed server stays listed for a while, so the list does not show that it is up.
     let listed = crate::harness::control_plane::listed_servers(&cluster.client(1).await?).await?;
     ensure!(listed.len() == NODES, "listed: {listed:?}");
     expect_reachable(&cluster.client(1).await?, "worker3").await?;
@@ -133,7 +134,7 @@ async fn kubelet_gone(cluster: Arc<Cluster>) -> Result<()> {
     for i in 1..=NODES {
         let client = cluster.client(i).await?;
         let fresh = client.fresh_dial("worker3").await?;
-        // The very answer of a cut tunnel; only that the whole column is broken tells them apart.
+        // The response equals that of a cut tunnel. The only difference is that the entire column is broken.
         ensure!(is_broken(&fresh), "fresh dial by server {i}: {fresh:?}");
         ensure!(client.plain_healthz("worker3").await?.status == 503, "healthz by server {i}");
     }
@@ -148,7 +149,7 @@ async fn unhealthy_kubelet(cluster: Arc<Cluster>) -> Result<()> {
     let plain = client.plain_healthz("worker2").await?;
     ensure!(plain.status == 500 && plain.body.contains("syncloop"), "healthz: {plain:?}");
     let fresh = client.fresh_dial("worker2").await?;
-    ensure!(is_reachable(&fresh), "the path is whole, whatever the kubelet's health: {fresh:?}");
+    ensure!(is_reachable(&fresh), "the path must be reachable regardless of the kubelet's health: {fresh:?}");
     cluster.set_kubelet_healthy("worker2", true)?;
     expect_reachable(&client, "worker2").await
 }
@@ -175,13 +176,14 @@ async fn forbidden(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Without the header the same path gets the kubelet's 404 over a kept connection, but with the API server's audit ID.
+/// Without the Upgrade header, the request gets the kubelet's 404 over a pooled connection, with the API server's audit
+/// ID.
 async fn upgrade_header_lost(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     expect_reachable(&client, "worker2").await?;
     let before = cluster.connects(1, "worker2")?;
     let lost = client.call(http::Method::GET, "/api/v1/nodes/worker2/proxy/maint-probe", &[], None).await?;
     ensure!(!is_reachable(&lost), "a probe without its header looks like a fresh dial: {lost:?}");
-    ensure!(cluster.connects(1, "worker2")? == before, "it dialled anew");
+    ensure!(cluster.connects(1, "worker2")? == before, "the server dialed again");
     Ok(())
 }

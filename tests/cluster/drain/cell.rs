@@ -1,19 +1,19 @@
-//! What is varied: pods, the time that each needs to end, budgets.
+//! The parameters of the drain benchmark: pod count, termination time and budgets.
 
 use std::collections::BTreeMap;
 
-/// Pods that one budget holds.
+/// The number of pods under the single budget.
 const BUDGETED_PODS: usize = 20;
-/// Lanes with a budget of their own each.
+/// The number of groups when each has its own budget.
 const GROUPS: usize = 10;
 
-/// Which budgets hold the pods. Each allows one disruption at a time.
+/// The budgets that cover the pods. Each allows one disruption at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Budgets {
     None,
-    /// One over 20 of the pods.
+    /// One budget over 20 of the pods.
     One,
-    /// All pods, in ten equal parts.
+    /// Ten budgets, each over a tenth of the pods.
     Ten,
 }
 
@@ -22,7 +22,7 @@ pub enum Budgets {
 pub struct PodGroup {
     pub name: String,
     pub replicas: usize,
-    /// A budget with its name allows one disruption at a time.
+    /// Whether a budget of the same name allows one disruption at a time.
     pub budget: bool,
 }
 
@@ -30,7 +30,7 @@ pub struct PodGroup {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cell {
     pub pods: usize,
-    /// Seconds that a pod needs to end, as figures name them.
+    /// A pod's termination time in seconds, as it appears in figure names.
     pub seconds: &'static str,
     pub budgets: Budgets,
     /// How often each side drains.
@@ -38,12 +38,12 @@ pub struct Cell {
 }
 
 impl Cell {
-    /// The cell that every commit measures.
+    /// The cell that is measured on every commit.
     pub const fn per_commit() -> Self {
         Self { pods: 110, seconds: "2", budgets: Budgets::None, rounds: 1 }
     }
 
-    /// The whole table. The pods whose figures have a target are drained three times.
+    /// All cells. Those with 2 s pods are drained three times.
     pub fn table() -> Vec<Self> {
         let mut cells = vec![];
         for budgets in [Budgets::None, Budgets::One, Budgets::Ten] {
@@ -64,7 +64,7 @@ impl Cell {
         format!("{}x{}{budgets}", self.pods, self.seconds)
     }
 
-    /// A namespace of its own: that of the cell before may still be on its way out.
+    /// Each cell has its own namespace, because the previous one may still be terminating.
     pub fn namespace(&self) -> String {
         format!("bench-{}", self.name().replace(['.', '_'], "-"))
     }
@@ -84,12 +84,12 @@ impl Cell {
         }
     }
 
-    /// How many of each lane may go at a time.
+    /// How many pods of each group may be disrupted at a time.
     pub fn max_disruptions(&self) -> BTreeMap<String, Option<usize>> {
         self.groups().into_iter().map(|group| (group.name, group.budget.then_some(1))).collect()
     }
 
-    /// What a drain of this cell is to reach.
+    /// The performance targets for this cell.
     pub fn targets(&self) -> Targets {
         let compared = self.pods == 110 && self.seconds == "2" && self.budgets == Budgets::None;
         let pods = u32::try_from(self.pods).unwrap_or(u32::MAX);
@@ -101,29 +101,29 @@ impl Cell {
     }
 }
 
-/// Targets of a cell; `None` where nothing was said.
+/// The targets of a cell. `None` means that there is no target.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Targets {
-    /// At least so many times faster than kubectl.
+    /// The minimum speedup over kubectl.
     pub faster: Option<f64>,
-    /// At most so many times the limit.
+    /// The maximum ratio to the best possible time.
     pub limit: Option<f64>,
-    /// At most so many requests while it drains.
+    /// The maximum number of requests during the drain.
     pub requests: Option<f64>,
 }
 
 impl Targets {
-    /// What was not reached, in words.
+    /// Describes each missed target.
     pub fn missed(&self, faster: f64, limit: f64, requests: f64) -> Vec<String> {
         let mut missed = vec![];
         if let Some(expected) = self.faster.filter(|expected| faster < *expected) {
-            missed.push(format!("{faster:.1} times faster than kubectl, wanted at least {expected:.1}"));
+            missed.push(format!("{faster:.1} times faster than kubectl, expected at least {expected:.1}"));
         }
         if let Some(expected) = self.limit.filter(|expected| limit > *expected) {
-            missed.push(format!("{limit:.2} times the limit, wanted at most {expected:.1}"));
+            missed.push(format!("{limit:.2} times the limit, expected at most {expected:.1}"));
         }
         if let Some(expected) = self.requests.filter(|expected| requests > *expected) {
-            missed.push(format!("{requests:.0} requests, wanted at most {expected:.0}"));
+            missed.push(format!("{requests:.0} requests, expected at most {expected:.0}"));
         }
         missed
     }

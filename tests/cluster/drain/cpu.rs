@@ -1,29 +1,29 @@
-//! Who used the processors: the cluster's programs, maint and the bench itself share them.
+//! CPU time per program. The control plane, maint and the benchmark share the same CPUs.
 
 use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context, Result};
 
-/// /proc counts in ticks of 10 ms (`getconf CLK_TCK`, 100 on all that we run on).
+/// /proc counts in ticks of 10 ms (`getconf CLK_TCK` is 100 on all supported systems).
 const TICKS: f64 = 100.0;
-/// The bench itself, with its kubelets.
+/// The benchmark process, including its fake kubelets.
 const OWN: &str = "bench and its kubelets";
-/// What it has started and waited for, as kubectl.
-const ENDED: &str = "programs that have ended";
+/// Child processes that have exited, such as kubectl.
+const ENDED: &str = "exited programs";
 
-/// Seconds of processor time, by program.
+/// CPU seconds by program.
 #[derive(Clone, Debug, Default)]
 pub struct CpuUsage(BTreeMap<String, f64>);
 
 impl CpuUsage {
-    /// What this process and those that it started have used so far.
+    /// The usage of this process and its children so far.
     pub fn now() -> Result<Self> {
         let own = std::process::id();
         let mut spent = BTreeMap::new();
         for entry in fs::read_dir("/proc")? {
             let Ok(id) = entry?.file_name().to_string_lossy().parse::<u32>() else { continue };
-            // It may have ended meanwhile.
+            // The process may have exited meanwhile.
             let Ok(stat) = Stat::of(id) else { continue };
             if id == own {
                 spent.insert(OWN.to_owned(), stat.own);
@@ -35,7 +35,7 @@ impl CpuUsage {
         Ok(Self(spent))
     }
 
-    /// What was used since an earlier look.
+    /// The usage since an earlier sample.
     pub fn since(&self, earlier: &Self) -> Self {
         let used = |(name, now): (&String, &f64)| {
             (name.clone(), (now - earlier.0.get(name).copied().unwrap_or_default()).max(0.0))
@@ -43,7 +43,7 @@ impl CpuUsage {
         Self(self.0.iter().map(used).collect())
     }
 
-    /// In words, most first; what used nothing is left out.
+    /// Formats the usage, largest first, omitting idle programs.
     pub fn text(&self) -> String {
         let mut all: Vec<_> = self.0.iter().filter(|(_, seconds)| **seconds >= 1.0 / TICKS).collect();
         all.sort_by(|one, other| other.1.total_cmp(one.1));
@@ -53,12 +53,12 @@ impl CpuUsage {
     }
 }
 
-/// Seconds of one process so far, all threads.
+/// The CPU seconds of one process so far, across all threads.
 pub fn of_process(id: u32) -> Result<f64> {
     Ok(Stat::of(id)?.own)
 }
 
-/// What /proc/ID/stat says (proc(5)).
+/// Fields of /proc/ID/stat (proc(5)).
 struct Stat {
     name: String,
     parent: u32,
@@ -69,7 +69,7 @@ struct Stat {
 impl Stat {
     fn of(id: u32) -> Result<Self> {
         let stat = fs::read_to_string(format!("/proc/{id}/stat"))?;
-        // The name in brackets may hold spaces, so fields are counted from its end: the first after it is field 3.
+        // The name in parentheses may contain spaces, so count from its end. The next field is field 3.
         let (head, rest) = stat.rsplit_once(')').context("no name")?;
         let fields: Vec<&str> = rest.split_whitespace().collect();
         let field = |number: usize| fields.get(number - 3).copied().context("too short");

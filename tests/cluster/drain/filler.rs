@@ -1,4 +1,4 @@
-//! A large cluster around the three nodes: nodes without a machine, and pods on them that nobody runs.
+//! Simulates a large cluster by adding Node and Pod objects without kubelets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,25 +13,24 @@ use crate::harness::client::{Client, Patch};
 use crate::harness::net::{NODES, address};
 use crate::harness::{now, now_micros};
 
-/// Pods of each node: 25 of them, so that the matrix is swept in full.
+/// This yields 25 nodes, few enough for a full matrix sweep.
 const PODS_PER_NODE: usize = 400;
-/// Requests at a time.
+/// Concurrent requests.
 const PARALLEL: usize = 16;
 /// Much shorter than the 16 s after which a node is unknown.
 const HEARTBEAT: Duration = Duration::from_secs(4);
-/// Their namespace.
 const NAMESPACE: &str = "crowd";
-/// Keeps all other pods away: nobody would start them.
+/// Repels other pods, which would never start on these nodes.
 const TAINT: &str = "test/crowd";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
-/// The nodes are alive until it is dropped.
+/// Keeps the filler nodes Ready until it is dropped.
 pub struct Filler {
     _heartbeat: JoinSet<()>,
 }
 
 impl Filler {
-    /// Makes so many pods and the nodes for them. The cluster cannot be reset afterwards: it is taken down.
+    /// Creates `pods` pods and the nodes for them. The cluster cannot be reset afterwards and must be shut down.
     pub async fn create(cluster: &Arc<Cluster>, pods: usize) -> Result<Self> {
         let client = cluster.client(3).await?.with_timeout(Duration::from_secs(30));
         let nodes: Vec<String> = (0..pods.div_ceil(PODS_PER_NODE)).map(|i| format!("crowd-{i:03}")).collect();
@@ -52,12 +51,12 @@ impl Filler {
             .try_for_each(|()| async { Ok(()) })
             .await?;
         let listed = client.list(&format!("/api/v1/namespaces/{NAMESPACE}/pods")).await?.len();
-        ensure!(listed == pods, "{listed} pods, wanted {pods}");
+        ensure!(listed == pods, "expected {pods} pods, found {listed}");
         Ok(Self { _heartbeat: heartbeat })
     }
 }
 
-/// Its kubelet is that of one of the three: what is asked of it is answered, and its certificate fits the address.
+/// The node has the address of a real test node, so probes get a response and the certificate matches.
 fn node(index: usize, name: &str) -> Value {
     let now = now();
     let room = json!({ "cpu": "64", "memory": "256Gi", "pods": "500", "ephemeral-storage": "200Gi" });
@@ -65,7 +64,7 @@ fn node(index: usize, name: &str) -> Value {
         [("MemoryPressure", "False"), ("DiskPressure", "False"), ("PIDPressure", "False"), ("Ready", "True")]
             .iter()
             .map(|(kind, status)| {
-                json!({ "type": kind, "status": status, "reason": "Played", "message": "nobody is there",
+                json!({ "type": kind, "status": status, "reason": "Fake", "message": "node without a kubelet",
                 "lastHeartbeatTime": now, "lastTransitionTime": now })
             })
             .collect();
@@ -103,7 +102,7 @@ async fn keep_alive(client: Client, nodes: Vec<String>) {
     }
 }
 
-/// A pod of some 3 KB, running since it was made.
+/// Creates a running pod of about 3 KB.
 async fn create_pod(client: &Client, index: usize, node: &str) -> Result<()> {
     let name = format!("crowd-{index:05}");
     let container = |name: &str| {
@@ -119,7 +118,7 @@ async fn create_pod(client: &Client, index: usize, node: &str) -> Result<()> {
             "tolerations": [{ "key": TAINT, "operator": "Exists" }] },
     });
     let path = format!("/api/v1/namespaces/{NAMESPACE}/pods");
-    client.create(&path, &pod).await.context("a pod of the crowd")?;
+    client.create(&path, &pod).await.context("cannot create a filler pod")?;
     let now = now();
     let conditions: Vec<_> = ["Initialized", "PodScheduled", "ContainersReady", "Ready"]
         .iter()

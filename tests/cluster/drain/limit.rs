@@ -1,15 +1,15 @@
-//! How fast a drain can be at best, from what a watch saw of it: pure arithmetic on instants.
+//! Computes the best possible duration of a drain from the events that a watch recorded.
 
 use std::collections::BTreeMap;
 
 use thiserror::Error;
 
-/// One pod of a lane, as a watch showed it. All instants are seconds on one clock; `None` was not seen.
+/// One pod as seen by a watch. Times are seconds on one clock, and `None` means that the event was not seen.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Pod {
-    /// The ReplicaSet that it belongs to; a budget has its name.
+    /// The pod's ReplicaSet. Its budget has the same name.
     pub group: String,
-    /// On the node that is drained, or a replacement on another one.
+    /// Whether the pod is on the drained node. Otherwise it is a replacement.
     pub on_target: bool,
     /// When it was first seen.
     pub created: f64,
@@ -24,44 +24,44 @@ pub struct Pod {
 /// A change of a budget's `status.disruptionsAllowed`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Allowed {
-    /// Its name, which is its lane's.
+    /// The name of the budget and of its group.
     pub group: String,
     /// When it was seen, in seconds.
     pub at: f64,
-    /// So many.
+    /// The new value.
     pub disruptions: i64,
 }
 
-/// All that a watch saw of one drain.
+/// The events that a watch recorded during one drain.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Timeline {
     pub pods: Vec<Pod>,
     pub allowed: Vec<Allowed>,
 }
 
-/// The best times of a drain, in seconds, each of its slowest lane.
+/// The best possible durations of a drain in seconds, each determined by the slowest group.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Limit {
-    /// One step after the other: waves x (a pod's own time + its replacement's time to Ready + the controller's lag).
-    /// Without a budget, or where one wave is enough, nobody waits for a replacement: the slowest pod's own time.
+    /// Sequential steps: waves x (termination time + replacement's time to Ready + controller lag). Without a budget,
+    /// or with a single wave, this is the slowest pod's termination time.
     pub steps: f64,
-    /// The same where the pod ends while its replacement starts, as it does under a ReplicaSet: the last pod's own time
-    /// after all replacements but the last. Nothing that keeps the budgets can be faster.
+    /// Overlapping steps, as under a ReplicaSet, where a pod terminates while its replacement starts: all replacements
+    /// but the last, plus one termination time. No drain that respects the budgets can be faster.
     pub overlapped: f64,
 }
 
-/// What is needed for a limit and was not seen.
+/// An event that is needed to compute the limit but was not recorded.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum MissingEvent {
-    #[error("no pod of {0} was seen to end on the drained node")]
+    #[error("no pod of {0} terminated on the drained node")]
     Ending(String),
-    #[error("no replacement of {0} was seen to become Ready")]
+    #[error("no replacement of {0} became Ready")]
     Replacement(String),
-    #[error("the budget of {0} was not seen to allow anything after a replacement")]
+    #[error("the budget of {0} allowed no disruption after a replacement")]
     Lag(String),
 }
 
-/// The limit of a drain. `at_once` has each lane, with the disruptions that its budget allows at a time.
+/// Computes the limit. `max_disruptions` maps each group to the number of disruptions that its budget allows at a time.
 pub fn limit(timeline: &Timeline, max_disruptions: &BTreeMap<String, Option<usize>>) -> Result<Limit, MissingEvent> {
     let mut limit = Limit { steps: 0.0, overlapped: 0.0 };
     for (group, allowed) in max_disruptions {
@@ -82,14 +82,14 @@ pub fn limit(timeline: &Timeline, max_disruptions: &BTreeMap<String, Option<usiz
     Ok(limit)
 }
 
-/// How long each pod on the drained node took from its deletion timestamp until it was gone.
+/// The time from deletion timestamp to removal for each pod on the drained node.
 pub fn termination_times(timeline: &Timeline, group: &str) -> Vec<f64> {
     let drained = timeline.pods.iter().filter(|pod| pod.group == group && pod.on_target);
     drained.filter_map(|pod| Some(pod.gone? - pod.ending?)).collect()
 }
 
-/// The median time from a pod's end until its replacement was Ready. A ReplicaSet makes one pod for each that goes, so
-/// the first to end is replaced by the first that is made.
+/// The median time from a pod's deletion timestamp until its replacement was Ready. A ReplicaSet creates one pod per
+/// deleted pod, so they are matched in order.
 pub fn replacement_time(timeline: &Timeline, group: &str) -> Option<f64> {
     let mut endings: Vec<f64> =
         timeline.pods.iter().filter(|pod| pod.group == group && pod.on_target).filter_map(|pod| pod.ending).collect();

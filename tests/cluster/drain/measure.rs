@@ -1,4 +1,4 @@
-//! One cell: both sides in turn, medians, ratios, figures.
+//! Measures one cell: alternates both sides, then prints medians and ratios.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::sides::{Drained, Side, drain, service};
 use super::workload::Workload;
 use crate::harness::Cluster;
 
-/// Drains the cell's pods by kubectl and by maint in turn and prints what it took.
+/// Drains the cell's pods with kubectl and maint in turn and prints the timings.
 pub async fn cell(cluster: Arc<Cluster>, cell: Cell) -> Result<()> {
     let maint = service(&cluster).await?;
     let workload = Workload::create(&cluster, cell).await?;
@@ -31,7 +31,7 @@ pub async fn cell(cluster: Arc<Cluster>, cell: Cell) -> Result<()> {
 fn figures(cell: Cell, kubectl_drains: &[Drained], maint_drains: &[Drained]) -> Result<()> {
     let median_by = |all: &[Drained], value: fn(&Drained) -> f64| median_of(all.iter().map(value).collect());
     let (kubectl, maint) = (median_by(kubectl_drains, Drained::drain)?, median_by(maint_drains, Drained::drain)?);
-    // Each drain against the limit of its own watch times.
+    // Compare each drain with the limit computed from its own timeline.
     let (mut limits, mut steps, mut overlapped) = (Vec::new(), Vec::new(), Vec::new());
     for drained in maint_drains {
         let limit = limit(&drained.timeline, &cell.max_disruptions())?;

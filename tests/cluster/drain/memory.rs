@@ -1,4 +1,4 @@
-//! What a drain costs the service: memory and processor time in a large cluster, and growth over many drains.
+//! Measures the service's memory and CPU use in a large cluster, and its memory growth over many drains.
 
 use std::fs;
 use std::sync::Arc;
@@ -15,28 +15,28 @@ use super::workload::Workload;
 use crate::harness::Cluster;
 use crate::harness::maint::Maint;
 
-/// Drains over which the service must not grow, and those before, in which it takes what it needs.
+/// The number of measured drains, and of warm-up drains before them.
 const DRAINS: usize = 50;
 const WARM_UP: usize = 5;
-/// Drains whose median is compared.
+/// The number of drains per median.
 const SAMPLE: usize = 5;
-/// What the allocator may keep without being said to grow, in MiB.
+/// The tolerated growth in MiB, to allow for memory that the allocator retains.
 const GROWTH_LIMIT: f64 = 8.0;
 
-/// 250 pods go from a node of a cluster of 10,000 pods.
+/// Drains 250 pods from a node in a cluster of 10,000 pods.
 pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
     let cell = Cell { pods: 250, seconds: "2", budgets: Budgets::None, rounds: 1 };
     let _filler = Filler::create(&cluster, 10_000 - cell.pods).await?;
     let maint = service(&cluster).await?;
     let workload = Workload::create(&cluster, cell).await?;
-    // A first run, so that what is read once at the start is not counted.
+    // Place the pods first, so that startup reads are not counted.
     workload.place().await?;
     let id = leader_id(&maint).await?;
     reset_peak(id)?;
     let (before, cpu) = (resident(id, "VmRSS")?, cpu::of_process(id)?);
     let drained = drain(&cluster, &maint, &workload, Side::Maint).await?;
     let cpu = cpu::of_process(id)? - cpu;
-    ensure!(leader_id(&maint).await? == id, "another replica leads now");
+    ensure!(leader_id(&maint).await? == id, "the leader changed");
     println!("\n{}", profile(cell, Side::Maint, &drained));
     println!("figure drain.250of10000.maint {:.2} s", drained.drain());
     println!("figure drain.250of10000.rss_mib {:.1} MiB", resident(id, "VmHWM")?);
@@ -45,7 +45,7 @@ pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// The same small drain again and again.
+/// Repeats a small drain and checks that memory use does not grow.
 pub async fn growth(cluster: Arc<Cluster>) -> Result<()> {
     let cell = Cell { pods: 30, seconds: "0.2", budgets: Budgets::None, rounds: DRAINS };
     let maint = service(&cluster).await?;
@@ -56,7 +56,7 @@ pub async fn growth(cluster: Arc<Cluster>) -> Result<()> {
         drain(&cluster, &maint, &workload, Side::Maint).await?;
         sizes.push(resident(id, "VmRSS")?);
     }
-    ensure!(leader_id(&maint).await? == id, "another replica leads now");
+    ensure!(leader_id(&maint).await? == id, "the leader changed");
     let middle = |from: usize| median(sizes[from..from + SAMPLE].to_vec()).context("no sizes");
     let (early, late) = (middle(WARM_UP)?, middle(sizes.len() - SAMPLE)?);
     println!("\nsizes after each drain, MiB: {sizes:.1?}");
@@ -66,11 +66,11 @@ pub async fn growth(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 async fn leader_id(maint: &Maint) -> Result<u32> {
-    let (leader, _) = maint.leader().await?.context("nobody leads")?;
-    maint.id(&leader).context("the leader is no replica of ours")
+    let (leader, _) = maint.leader().await?.context("no leader")?;
+    maint.id(&leader).context("the leader was not started by this benchmark")
 }
 
-/// From here on `VmHWM` is the most memory since now (proc(5), clear_refs).
+/// Resets the peak in `VmHWM` (proc(5), clear_refs).
 fn reset_peak(id: u32) -> Result<()> {
     fs::write(format!("/proc/{id}/clear_refs"), "5").context("cannot reset the peak")
 }

@@ -1,4 +1,4 @@
-//! Where the time of a drain went: one line for a person, from the audit log and the watch.
+//! Formats a timing breakdown of a drain from the audit log and the watch.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,10 +9,10 @@ use super::sides::{Drained, Side};
 use super::watch;
 use crate::harness::audit::Entry;
 
-/// How many kinds of requests are named.
+/// How many request kinds to list.
 const KINDS: usize = 8;
 
-/// One drain in a few lines.
+/// Summarizes one drain in a few lines.
 pub fn profile(cell: Cell, side: Side, drained: &Drained) -> String {
     let since = |at: f64| at - drained.first;
     let mut sent = Vec::new();
@@ -43,18 +43,18 @@ pub fn profile(cell: Cell, side: Side, drained: &Drained) -> String {
         let [own, replaced, lag] = times.map(|time| time.unwrap_or(f64::NAN));
         write!(
             text,
-            "\n  {}: own time {own:.2} s (slowest {slowest:.2}), replacement Ready after {replaced:.2} s",
+            "\n  {}: termination {own:.2} s (slowest {slowest:.2}), replacement Ready after {replaced:.2} s",
             group.name
         )
         .ok();
         if group.budget {
-            write!(text, ", budget allows again {lag:.2} s later").ok();
+            write!(text, ", budget allows a disruption {lag:.2} s later").ok();
         }
     }
     let total = drained.ended - drained.started;
-    write!(text, "\n  processor time of the {total:.2} s that it took in all: {}", drained.cpu.text()).ok();
+    write!(text, "\n  CPU time during the total of {total:.2} s: {}", drained.cpu.text()).ok();
     let draining = kinds(drained.log.0.iter().filter(|entry| drained.is_during_drain(entry)));
-    write!(text, "\n  requests while it drained: {draining}").ok();
+    write!(text, "\n  requests during the drain: {draining}").ok();
     write!(text, "\n  requests until the node was free: {}", kinds(&drained.log.0)).ok();
     text
 }

@@ -1,4 +1,4 @@
-//! The two who drain, each as a person starts it.
+//! Runs a drain with kubectl or with maint, from the command line as a user would.
 
 use std::fs;
 use std::process::Command;
@@ -15,25 +15,25 @@ use crate::harness::audit::{Entry, Log};
 use crate::harness::maint::{Maint, REPLICAS};
 use crate::harness::wait::Limit;
 
-/// kubectl needs 100 s for 250 pods that need 30 s each, and more under budgets.
+/// kubectl takes 100 s for 250 pods that terminate in 30 s, and longer with budgets.
 const DRAIN: Limit = Limit::seconds("drain", 1500);
-/// The side is done: whatever it evicted has gone, but for what the watch still has in hand.
+/// How long the watch may take to deliver the last deletions after a drain.
 const WATCH_CATCH_UP: Limit = Limit::seconds("seen-by-the-watch", 10);
-/// Deadlines of maint's run: the drain may take as long as kubectl's, and what follows is kept short.
+/// Run settings: the same drain timeout as for kubectl, and a short settle time.
 const RUN: [(&str, u64); 2] = [("drain_timeout_seconds", 1500), ("settle_for_seconds", 1)];
-/// Seconds that the bench's watch may be behind that of whoever drains.
+/// Seconds by which the benchmark's watch may lag behind the draining client's.
 const WATCH_DELAY: f64 = 0.25;
-/// A scope that drains and leaves the machine alone.
+/// A scope that drains without a reboot.
 const SCOPE: &str = "node-work";
 
-/// Who drains.
+/// The client that drains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
     Kubectl,
     Maint,
 }
 
-/// One drain, by whomever. Instants are seconds since the epoch.
+/// The result of one drain. Times are seconds since the epoch.
 pub struct Drained {
     /// The program was started.
     pub started: f64,
@@ -41,14 +41,14 @@ pub struct Drained {
     pub first: f64,
     /// The watch saw the last pod go.
     pub gone: f64,
-    /// kubectl has ended, or maint has handed the free node over to the command.
+    /// kubectl exited, or maint handed the drained node over to the command.
     pub free: f64,
-    /// The program has ended; with maint the node has been proven and is schedulable by then.
+    /// The program exited. With maint, the node is verified and schedulable by then.
     pub ended: f64,
     pub timeline: Timeline,
-    /// Processor time of everybody from the start of the program until it had ended and the last pod was seen to be gone.
+    /// CPU time of all programs, from the start until the program had exited and the last pod was gone.
     pub cpu: CpuUsage,
-    /// What the side asked of the API servers from its start until the node was free.
+    /// The side's API requests from its start until the node was free.
     pub log: Log,
 }
 
@@ -58,7 +58,7 @@ impl Drained {
         self.gone - self.first
     }
 
-    /// Requests from the start until the node was free. Renewals of the Lease go on by the clock and are left out.
+    /// Requests from the start until the node was free, excluding periodic Lease renewals.
     pub fn requests(&self) -> f64 {
         self.count(f64::NEG_INFINITY, f64::INFINITY)
     }
@@ -84,11 +84,11 @@ fn is_within(entry: &Entry, from: f64, until: f64) -> bool {
     watch::at(&entry.time).is_ok_and(|at| at >= from && at <= until)
 }
 
-/// The service with two replicas. Both sides talk to API server 1.
+/// Starts the service with two replicas. Both sides use API server 1.
 pub async fn service(cluster: &Arc<Cluster>) -> Result<Maint> {
     let scope = format!("[scopes.{SCOPE}]\nstrategy = \"drain\"\nreboots = false\n");
     let mut maint = Maint::install_with(cluster, &RUN, &scope).await?;
-    // Else no run is ever done: each would go on trying to deliver, and count in the figures of all later ones.
+    // Otherwise every run would keep retrying its notifications and distort later measurements.
     maint.drop_dead_receiver(&scope)?;
     maint.start(REPLICAS[0], 1)?;
     maint.wait_leader(REPLICAS[0]).await?;
@@ -96,7 +96,7 @@ pub async fn service(cluster: &Arc<Cluster>) -> Result<Maint> {
     Ok(maint)
 }
 
-/// Drains the node of a workload, whose pods are placed anew before.
+/// Places the workload's pods on the node again and drains it.
 pub async fn drain(cluster: &Cluster, maint: &Maint, workload: &Workload, side: Side) -> Result<Drained> {
     workload.place().await?;
     let observer = Observer::start(&cluster.client(3).await?, workload).await?;
@@ -133,24 +133,24 @@ pub async fn drain(cluster: &Cluster, maint: &Maint, workload: &Workload, side: 
     Ok(drained)
 }
 
-/// A watch is written down when it begins and when it ends; all else when it ends.
+/// Counts a watch when it starts (it is logged twice), and any other request when it completes.
 fn counts(entry: &Entry) -> bool {
     (entry.verb == "watch") == (entry.stage == "ResponseStarted")
 }
 
-/// Each pod was evicted once, and none was deleted around a budget.
+/// Checks that each pod was evicted once and that none was deleted directly.
 fn check(workload: &Workload, drained: &Drained) -> Result<()> {
     let evicted = drained.log.evictions().iter().filter(|entry| entry.code == 201).count();
     ensure!(evicted == workload.cell.pods, "{evicted} evictions of {} pods", workload.cell.pods);
     ensure!(drained.log.deletes("pods").is_empty(), "deleted: {:?}", drained.log.deletes("pods"));
     let early = drained.gone - drained.free;
-    ensure!(early < WATCH_DELAY, "the node was called free {early:.2} s before its last pod was gone");
+    ensure!(early < WATCH_DELAY, "the node was reported as drained {early:.2} s before its last pod was gone");
     Ok(())
 }
 
 async fn by_kubectl(cluster: &Cluster, workload: &Workload) -> Result<f64> {
     let mut command = Command::new(cluster.kubectl());
-    // What kubectl remembers of an API server lies in the home folder.
+    // kubectl keeps its discovery cache in the home directory.
     command.env("HOME", cluster.folder()).arg("--kubeconfig").arg(cluster.kubeconfig_path());
     command.args(["--context", "server-1", "drain", &workload.node]);
     command.args(["--ignore-daemonsets", "--delete-emptydir-data", "--force"]);
@@ -158,7 +158,7 @@ async fn by_kubectl(cluster: &Cluster, workload: &Workload) -> Result<f64> {
     Ok(watch::now())
 }
 
-/// The command that maint calls writes down when that was.
+/// The command that maint runs records the time of the hand-over.
 async fn by_maint(cluster: &Cluster, maint: &Maint, workload: &Workload) -> Result<f64> {
     let stamp = cluster.folder().join("node-is-free");
     let script = format!("date +%s.%N > {}", stamp.display());
@@ -167,7 +167,7 @@ async fn by_maint(cluster: &Cluster, maint: &Maint, workload: &Workload) -> Resu
     run(cluster, maint.command(1, &args)?).await?;
     let text = fs::read_to_string(&stamp).with_context(|| format!("cannot read {}", stamp.display()))?;
     fs::remove_file(&stamp)?;
-    text.trim().parse().with_context(|| format!("no time: {text}"))
+    text.trim().parse().with_context(|| format!("invalid time: {text}"))
 }
 
 async fn run(cluster: &Cluster, command: Command) -> Result<()> {

@@ -1,4 +1,4 @@
-//! What happens to the pods and budgets of a cell, by watches of the bench's own.
+//! Records the events of a cell's pods and budgets with independent watches.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,14 +13,14 @@ use crate::harness::client::{Client, WatchEvents};
 use crate::harness::objects;
 use crate::harness::wait::{self, Limit};
 
-/// Seconds since the epoch, as the audit log's times are.
+/// Seconds since the epoch, comparable with audit log times.
 pub fn now() -> f64 {
     seconds(jiff::Timestamp::now())
 }
 
-/// A time of the audit log.
+/// Parses an audit log time into seconds since the epoch.
 pub fn at(time: &str) -> Result<f64> {
-    Ok(seconds(time.parse().with_context(|| format!("no time: {time}"))?))
+    Ok(seconds(time.parse().with_context(|| format!("invalid time: {time}"))?))
 }
 
 #[allow(clippy::cast_precision_loss, reason = "microseconds since the epoch are exact in an f64")]
@@ -42,7 +42,7 @@ pub struct Observer {
 }
 
 impl Observer {
-    /// Begins with what is there now. To be called inside the hub.
+    /// Starts from the current state. Must be called inside the hub.
     pub async fn start(client: &Client, workload: &Workload) -> Result<Self> {
         let state = Arc::<Mutex<State>>::default();
         let mut tasks = JoinSet::new();
@@ -62,7 +62,7 @@ impl Observer {
 
     /// Waits until no pod that was on the node is left.
     pub async fn wait_drained(&self, limit: Limit) -> Result<()> {
-        wait::until(limit, "the node to be empty by the watch", || async {
+        wait::until(limit, "the watch to show an empty node", || async {
             let state = lock(&self.state);
             if let Some(why) = &state.failed {
                 bail!("the watch ended: {why}");
@@ -72,7 +72,7 @@ impl Observer {
         .await
     }
 
-    /// Waits until there are so many Ready replacements, and each budget allows a disruption again.
+    /// Waits until `pods` replacements are Ready and each budget allows a disruption again.
     pub async fn wait_replaced(&self, pods: usize) -> Result<()> {
         wait::until(wait::CONTROLLERS, format!("{pods} Ready replacements"), || async {
             let state = lock(&self.state);
@@ -84,7 +84,7 @@ impl Observer {
         .await
     }
 
-    /// All that was seen so far.
+    /// The events recorded so far.
     pub fn timeline(&self) -> Timeline {
         let state = lock(&self.state);
         Timeline { pods: state.pods.values().cloned().collect(), allowed: state.allowed.clone() }
@@ -107,7 +107,7 @@ async fn follow(mut events: WatchEvents, state: Arc<Mutex<State>>, note: impl Fn
                 Some("DELETED") => note(&mut lock(&state), &event["object"], true),
                 _ => break event.to_string(),
             },
-            Ok(None) => break "the server ended it".to_string(),
+            Ok(None) => break "closed by the server".to_string(),
             Err(error) => break format!("{error:#}"),
         }
     };

@@ -1,4 +1,4 @@
-//! The pods of a cell, all on one node: real ReplicaSets and budgets under the real controllers.
+//! Places a cell's pods on one node, using real ReplicaSets, budgets and controllers.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -9,11 +9,11 @@ use crate::harness::net::NODES;
 use crate::harness::wait::{self, Limit};
 use crate::harness::{Cluster, node_name, objects};
 
-/// The controller-manager makes some 20 pods a second, its own client's limit.
+/// The controller manager's client rate limit allows about 20 new pods per second.
 const PLACED: Limit = Limit::seconds("pods-placed", 180);
-/// The label that has the lane's name.
+/// The label that holds the group name.
 pub const GROUP_LABEL: &str = "lane";
-/// Longer than any pod needs.
+/// Longer than any pod's termination time.
 const GRACE_SECONDS: u32 = 60;
 
 /// The ReplicaSets of a cell on their node.
@@ -25,9 +25,9 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// Puts the pods of a cell on the node without DNS pods, so that nothing but them must go.
+    /// Creates the cell's pods on the node without DNS pods, so that no other pod needs eviction.
     pub async fn create(cluster: &Cluster, cell: Cell) -> Result<Self> {
-        // Server 3: neither side talks to it, nor does the drained node's kubelet.
+        // Neither side nor the drained node's kubelet uses server 3.
         let client = cluster.client(3).await?;
         let dns = objects::ready_dns_nodes(&client).await?;
         let node = (1..=NODES).map(node_name).find(|node| !dns.contains(node)).context("DNS pods on each node")?;
@@ -41,7 +41,7 @@ impl Workload {
         Ok(workload)
     }
 
-    /// Puts all pods back on the node, fresh and Ready, with the node and the others schedulable.
+    /// Recreates all pods on the node, waits until they are Ready, and leaves all nodes schedulable.
     pub async fn place(&self) -> Result<()> {
         self.only_target_schedulable(true).await?;
         if !self.all_on_target(&self.pods().await?) {
@@ -66,12 +66,12 @@ impl Workload {
         self.only_target_schedulable(false).await
     }
 
-    /// Takes the drain's cordon away, where the one who drained leaves it.
+    /// Removes the cordon that kubectl leaves behind.
     pub async fn uncordon(&self) -> Result<()> {
         self.set_schedulable(&self.node, true).await
     }
 
-    /// The pods of the lanes that there are.
+    /// The current pods of all groups.
     pub async fn pods(&self) -> Result<Vec<Value>> {
         self.client.list(&format!("{}?labelSelector={GROUP_LABEL}", self.pods_path())).await
     }
@@ -84,7 +84,7 @@ impl Workload {
         format!("/apis/policy/v1/namespaces/{}/poddisruptionbudgets", self.cell.namespace())
     }
 
-    /// Whether exactly the cell's pods are there, on the node, Ready and not ending.
+    /// Whether exactly the cell's pods exist, and all are on the node, Ready and not terminating.
     fn all_on_target(&self, pods: &[Value]) -> bool {
         let good = |pod: &&Value| {
             pod["spec"]["nodeName"] == self.node.as_str()
@@ -94,7 +94,7 @@ impl Workload {
         pods.len() == self.cell.pods && pods.iter().filter(good).count() == self.cell.pods
     }
 
-    /// Cordons the other nodes, or takes those cordons away, and waits until the scheduler's view has followed.
+    /// Cordons or uncordons the other nodes and waits for their taints to follow.
     async fn only_target_schedulable(&self, only: bool) -> Result<()> {
         for node in (1..=NODES).map(node_name) {
             self.set_schedulable(&node, !only || node == self.node).await?;
@@ -106,7 +106,7 @@ impl Workload {
         let path = format!("/api/v1/nodes/{node}");
         let value = if schedulable { Value::Null } else { Value::Bool(true) };
         self.client.merge(&path, &json!({ "spec": { "unschedulable": value } })).await?;
-        // The taint is the node controller's, and replacements wait for it.
+        // The node controller updates the taint, and scheduling depends on it.
         wait::until(wait::CONTROLLERS, format!("the taint of {node} to follow"), || async {
             let taints = objects::taints(&self.client.get(&path).await?);
             let tainted = taints.iter().any(|taint| taint.starts_with("node.kubernetes.io/unschedulable"));
@@ -115,7 +115,7 @@ impl Workload {
         .await
     }
 
-    /// kubectl looks a DaemonSet up for each of its pods, and neither side evicts it.
+    /// Creates a DaemonSet. kubectl looks it up for each of its pods, and neither side evicts them.
     async fn create_agent(&self) -> Result<()> {
         let labels = json!({ "app": "agent" });
         let agent = json!({

@@ -1,5 +1,5 @@
-//! A validating webhook for evictions: HTTPS in the hub that the API servers ask before they evict a pod of one namespace.
-//! A case says what it answers for one pod; all others may go, and so may whatever is only tried.
+//! A validating admission webhook for evictions in one namespace, served over HTTPS in the hub. A case sets the verdict
+//! for one pod. Dry runs and evictions of other pods are always allowed.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,21 +24,21 @@ use super::net::{HUB, NODES};
 use super::objects::CASE_LABEL;
 use super::{Cluster, wait};
 
-/// Where such webhooks are registered.
+/// The API path for registering validating webhooks.
 pub const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-/// The name that a refusal carries.
+/// The webhook's name, which appears in denials.
 pub const NAME: &str = "evictions.case.test";
 
-/// What is said to the evictions of the one pod.
+/// How the webhook treats evictions of the selected pod.
 #[derive(Clone, Copy, Debug)]
 pub enum Verdict {
-    /// So many are refused with this message, the later ones allowed.
+    /// Denies this many evictions with this message and allows later ones.
     Refuse(usize, &'static str),
-    /// None is answered before [`Admission::release`]; then they are allowed.
+    /// Delays all responses until [`Admission::release`], then allows the evictions.
     Hold,
 }
 
-/// The webhook; it ends when it is dropped. Its registration is deleted by the next reset.
+/// The webhook server, which stops on drop. The next reset deletes its registration.
 pub struct Admission {
     shared: Arc<Shared>,
     task: AbortHandle,
@@ -51,17 +51,16 @@ struct Shared {
     released: watch::Sender<bool>,
 }
 
-/// How often it was asked.
 #[derive(Clone, Copy, Default)]
 struct RequestCounts {
-    /// For the one pod.
+    /// Evictions of the selected pod.
     pod: usize,
-    /// To try only, for any pod.
+    /// Dry runs for any pod.
     dry_runs: usize,
 }
 
 impl Admission {
-    /// Listens, registers itself for the evictions of a namespace, and waits until each API server asks it.
+    /// Starts the webhook, registers it for a namespace, and waits until each API server calls it.
     pub async fn start(cluster: &Cluster, namespace: &str, pod: &str, verdict: Verdict) -> Result<Self> {
         let key = KeyPair::generate()?;
         let certificate = CertificateParams::new(vec![HUB.to_string()])?.self_signed(&key)?;
@@ -99,13 +98,13 @@ impl Admission {
         Ok(admission)
     }
 
-    /// Each API server hears of the registration for itself: until it does, it asks nobody.
+    /// Each API server learns of the registration independently and skips the webhook until then.
     async fn wait_registered(&self, cluster: &Cluster, namespace: &str, pod: &str) -> Result<()> {
         let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction?dryRun=All");
         let body = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod, "namespace": namespace } });
         for i in 1..=NODES {
             let client = cluster.client(i).await?;
-            wait::until(wait::SHORT, format!("API server {i} to ask the webhook"), || async {
+            wait::until(wait::SHORT, format!("API server {i} to call the webhook"), || async {
                 let before = self.shared.lock().dry_runs;
                 let reply =
                     client.call(Method::POST, &path, &[("content-type", "application/json")], Some(&body)).await?;
@@ -117,12 +116,12 @@ impl Admission {
         Ok(())
     }
 
-    /// How often the eviction of the one pod was asked about.
+    /// The number of reviews for the selected pod.
     pub fn request_count(&self) -> usize {
         self.shared.lock().pod
     }
 
-    /// What is held is answered now, and nothing is held any more.
+    /// Responds to all delayed reviews and stops delaying.
     pub fn release(&self) {
         self.shared.released.send_replace(true);
     }

@@ -1,4 +1,4 @@
-//! The audit log of the three API servers, merged by time: who did what, in which order.
+//! Reads the audit logs of the three API servers and merges them by time.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::net::NODES;
 
-/// Whoever is tested is written down: changes with their body, reads without. The cluster's own parts and the harness
-/// are left out, they would drown it.
+/// Logs the clients under test: writes with their bodies, reads without. Cluster components and the harness are
+/// excluded as noise.
 pub const POLICY: &str = r#"apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -26,14 +26,14 @@ pub fn path(run: &Path, i: usize) -> PathBuf {
     run.join("logs").join(format!("audit{i}.json"))
 }
 
-/// One finished request (or one that has begun and lasts, such as a watch: see `stage`).
+/// A completed request, or the start of a long-running one such as a watch (see `stage`).
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// RFC 3339 with microseconds, as the server wrote it: sorts as text.
+    /// When the request was received, in RFC 3339 with microseconds. Sorts as text.
     pub time: String,
-    /// When this stage was reached: for a finished request, its answer. The same form.
+    /// When this stage was reached, in the same format.
     pub done: String,
-    /// Which API server took it, from 1.
+    /// The API server that handled the request, counted from 1.
     pub server: usize,
     /// `ResponseComplete`, `ResponseStarted` or `Panic`.
     pub stage: String,
@@ -41,9 +41,9 @@ pub struct Entry {
     pub uri: String,
     pub user: String,
     pub user_agent: String,
-    /// 0 when there was no answer.
+    /// 0 if there was no response.
     pub code: u16,
-    /// `nodes`, `pods/eviction`, ...; empty for paths that are no resource.
+    /// `nodes`, `pods/eviction`, and so on. Empty for non-resource paths.
     pub resource: String,
     pub namespace: String,
     pub name: String,
@@ -91,7 +91,7 @@ impl Entry {
                 == json!({ "metadata": { "resourceVersion": sent["resourceVersion"], "annotations": annotation } })
     }
 
-    /// The value of `spec.unschedulable` that this request set, for a merge patch, a JSON patch or a whole node.
+    /// The value of `spec.unschedulable` that this merge patch, JSON patch or update set.
     pub fn sets_unschedulable(&self) -> Option<bool> {
         if self.resource != "nodes" || !matches!(self.verb.as_str(), "patch" | "update") {
             return None;
@@ -103,13 +103,13 @@ impl Entry {
         let spec = self.request.get("spec")?;
         match spec.get("unschedulable") {
             Some(value) => Some(value.as_bool().unwrap_or(false)),
-            // A whole node without the field is schedulable; a patch without it says nothing.
+            // An update without the field clears it. A patch without the field leaves it unchanged.
             None => (self.verb == "update").then_some(false),
         }
     }
 }
 
-/// Whether a line tells at a glance that it is older: with most of a long run's log that spares the reading of it.
+/// A cheap timestamp check that avoids parsing most lines of a long log.
 fn is_older(line: &str, since: &str) -> bool {
     const RECEIVED: &str = "\"requestReceivedTimestamp\":\"";
     line.rfind(RECEIVED).and_then(|at| line.get(at + RECEIVED.len()..)).is_some_and(|rest| rest < since)
@@ -125,7 +125,7 @@ impl Log {
         let mut entries = Vec::new();
         for i in 1..=NODES {
             let path = path(run, i);
-            // The last line may be half written: it does not parse, and the next read has it.
+            // The last line may be incomplete. It fails to parse, and the next read picks it up.
             let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
             entries.extend(
                 text.lines()
@@ -138,7 +138,7 @@ impl Log {
         Ok(Self(entries))
     }
 
-    /// Only what one client did, by the start of its user agent or by its user's name.
+    /// The requests of one client, selected by user name or user agent prefix.
     pub fn by(&self, who: &str) -> Self {
         Self(self.0.iter().filter(|entry| entry.user == who || entry.user_agent.starts_with(who)).cloned().collect())
     }
@@ -160,7 +160,7 @@ impl Log {
             .collect()
     }
 
-    /// Eviction requests, refused ones too: see `code`.
+    /// Eviction requests, including rejected ones (see `code`).
     pub fn evictions(&self) -> Vec<&Entry> {
         self.0.iter().filter(|entry| entry.resource == "pods/eviction" && entry.verb == "create").collect()
     }
@@ -171,7 +171,7 @@ impl Log {
         self.0.iter().filter(|entry| entry.succeeded() && entry.resource == resource).filter(deletes).collect()
     }
 
-    /// Every change that went through.
+    /// All successful writes.
     pub fn writes(&self) -> Vec<&Entry> {
         let writes = |entry: &&Entry| {
             matches!(entry.verb.as_str(), "create" | "update" | "patch" | "delete" | "deletecollection")

@@ -1,4 +1,4 @@
-//! A thin JSON client over `kube::Client`: one API server, one identity, raw answers where a case needs them.
+//! A thin JSON client over `kube::Client` for one API server and one identity, with access to raw responses.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use kube::client::Body;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig};
 use serde_json::{Value, json};
 
-/// A whole answer of an API server.
+/// A complete response from an API server.
 #[derive(Debug)]
 pub struct ApiResponse {
     pub status: StatusCode,
@@ -29,10 +29,10 @@ impl ApiResponse {
     }
 
     pub fn json(&self) -> Result<Value> {
-        serde_json::from_str(&self.body).with_context(|| format!("no JSON in the answer: {:.200}", self.body))
+        serde_json::from_str(&self.body).with_context(|| format!("the response is not JSON: {:.200}", self.body))
     }
 
-    /// The API server's own answers carry it, the kubelet's raw ones do not.
+    /// The API server's own responses have an audit ID. Raw kubelet responses do not.
     pub fn has_audit_id(&self) -> bool {
         self.headers.contains_key("audit-id")
     }
@@ -50,7 +50,7 @@ impl ApiResponse {
     }
 }
 
-/// How a PATCH body is meant.
+/// The type of a patch.
 #[derive(Clone, Copy, Debug)]
 pub enum Patch {
     Merge,
@@ -78,7 +78,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// From a kubeconfig's current context. Must be made and used inside the run's namespaces.
+    /// Uses the kubeconfig's current context. Must be created and used inside the run's namespaces.
     pub async fn new(kubeconfig: &Path, agent: &str) -> Result<Self> {
         Self::for_context(kubeconfig, None, agent).await
     }
@@ -89,14 +89,14 @@ impl Client {
             Kubeconfig::read_from(kubeconfig).with_context(|| format!("cannot read {}", kubeconfig.display()))?;
         let options = KubeConfigOptions { context: context.map(str::to_string), ..KubeConfigOptions::default() };
         let mut config = kube::Config::from_custom_kubeconfig(read, &options).await?;
-        // A proxy of the machine's environment knows nothing of these namespaces, and retries would hide answers.
+        // A proxy from the environment cannot reach these namespaces, and retries would hide responses.
         config.proxy_url = None;
         config.default_retry = false;
         config.connect_timeout = Some(Duration::from_secs(2));
         Self::with_config(config, agent)
     }
 
-    /// Without any identity of its own: `system:anonymous`.
+    /// A client without credentials (`system:anonymous`).
     pub async fn anonymous(kubeconfig: &Path) -> Result<Self> {
         let mut config = Self::for_context(kubeconfig, None, "anonymous").await?.config;
         config.auth_info = AuthInfo::default();
@@ -118,12 +118,12 @@ impl Client {
         self
     }
 
-    /// The client below, for typed work.
+    /// The underlying client, for typed requests.
     pub fn kube(&self) -> kube::Client {
         self.kube.clone()
     }
 
-    /// One request, whatever comes back. An error means that nothing came back at all.
+    /// Sends a request and returns the response, whatever its status. Fails only if there is no response.
     pub async fn call(
         &self,
         method: Method,
@@ -146,8 +146,8 @@ impl Client {
             })
         };
         match tokio::time::timeout(self.limit, exchange).await {
-            Ok(result) => result.with_context(|| format!("{what}: no answer")),
-            Err(_) => Err(anyhow!("{what}: no answer within {} s", self.limit.as_secs_f64())),
+            Ok(result) => result.with_context(|| format!("{what}: no response")),
+            Err(_) => Err(anyhow!("{what}: no response within {} s", self.limit.as_secs_f64())),
         }
     }
 
@@ -170,7 +170,7 @@ impl Client {
         self.call(Method::GET, path, &[], None).await?.success(path)
     }
 
-    /// `None` when it is not there.
+    /// Gets an object, or `None` if it does not exist.
     pub async fn find(&self, path: &str) -> Result<Option<Value>> {
         let response = self.call(Method::GET, path, &[], None).await?;
         if response.status == StatusCode::NOT_FOUND { Ok(None) } else { response.success(path).map(Some) }
@@ -190,7 +190,8 @@ impl Client {
         self.post(path, body).await?.success(path)
     }
 
-    /// Creates it unless it is there. It looks first: an existing Service with its own address is refused by 422, not 409.
+    /// Creates an object unless it exists. Checks first, because a duplicate Service with a fixed cluster IP fails with
+    /// 422, not 409.
     pub async fn ensure(&self, path: &str, body: &Value) -> Result<()> {
         let name = body["metadata"]["name"].as_str().context("an object without a name")?;
         if self.find(&format!("{path}/{name}")).await?.is_some() {
@@ -216,26 +217,27 @@ impl Client {
         self.patch(Patch::Strategic, path, body).await
     }
 
-    /// Deletes it if it is there.
+    /// Deletes an object if it exists.
     pub async fn delete(&self, path: &str, options: Option<&Value>) -> Result<()> {
         let headers: &[(&str, &str)] = if options.is_some() { &[("content-type", "application/json")] } else { &[] };
         let response = self.call(Method::DELETE, path, headers, options).await?;
         if response.status == StatusCode::NOT_FOUND { Ok(()) } else { response.success(path).map(drop) }
     }
 
-    /// Asks for an eviction; 201 is yes, 429 is a budget's no.
+    /// Requests an eviction. 201 means accepted, and 429 means blocked by a budget.
     pub async fn evict(&self, namespace: &str, pod: &str) -> Result<ApiResponse> {
         let body = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod, "namespace": namespace } });
         self.post(&format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction"), &body).await
     }
 
-    /// The kubelet's health through this API server, over whatever connection it keeps.
+    /// Requests the kubelet's health through this API server, which may reuse a pooled connection.
     pub async fn plain_healthz(&self, node: &str) -> Result<ApiResponse> {
         self.call(Method::GET, &format!("/api/v1/nodes/{node}/proxy/healthz"), &[], None).await
     }
 
-    /// A path that no kubelet serves, asked so that the API server must dial anew. The kubelet's raw answer closes the
-    /// connection without saying so beforehand, so it has one of its own: a pooled one would fail the next request.
+    /// Requests a path that no kubelet serves, with headers that force the API server to dial. The kubelet's raw
+    /// response closes the connection without notice, so this uses a dedicated one. A pooled connection would fail the
+    /// next request.
     pub async fn fresh_dial(&self, node: &str) -> Result<ApiResponse> {
         let mut alone = self.clone();
         alone.kube = kube::Client::try_from(self.config.clone())?;
@@ -243,11 +245,11 @@ impl Client {
         alone.call(Method::GET, &format!("/api/v1/nodes/{node}/proxy/maint-probe"), &headers, None).await
     }
 
-    /// Opens a watch; its answer comes line by line.
+    /// Opens a watch.
     pub async fn watch(&self, path: &str) -> Result<WatchEvents> {
         let request = self.request(Method::GET, path, &[], None)?;
         let response =
-            tokio::time::timeout(self.limit, self.kube.send(request)).await.context("no answer to a watch")??;
+            tokio::time::timeout(self.limit, self.kube.send(request)).await.context("no response to a watch")??;
         if !response.status().is_success() {
             bail!("watch {path}: {}", response.status());
         }

@@ -1,6 +1,5 @@
-//! A database of CloudNativePG: two instances, the budget that keeps the primary, and the operator, which moves the
-//! primary when its node is cordoned and with it lets the budget go. The pods are as the operator makes them as far as a
-//! drain reads them; nothing is stored.
+//! A fake CloudNativePG database with two instances and a budget for the primary. The fake operator switches over when
+//! the primary's node is cordoned, which unblocks the eviction. The pods have only the fields that a drain reads.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -11,9 +10,9 @@ use super::client::Client;
 use super::objects::{self, CASE_LABEL};
 use super::{Cluster, wait};
 
-/// The operator in the audit log.
+/// The operator's user agent in the audit log.
 pub const OPERATOR: &str = "cnpg-double";
-/// The label that says which instance is which.
+/// The label that holds an instance's role.
 const ROLE: &str = "cnpg.io/instanceRole";
 
 /// A database and its operator.
@@ -24,7 +23,8 @@ pub struct Database {
 }
 
 impl Database {
-    /// `db-1`, the primary, on the first node, `db-2` on the second, and budget `db-primary`. Waits until it allows nothing.
+    /// Creates primary `db-1` on the first node, `db-2` on the second, and budget `db-primary`. Waits until the budget
+    /// allows no disruption.
     pub async fn create(cluster: &Cluster, namespace: &str, nodes: [&str; 2]) -> Result<Self> {
         let client = cluster.admin(1, OPERATOR).await?;
         let database = Self { client, namespace: namespace.to_string(), primary_node: nodes[0].to_string() };
@@ -43,7 +43,7 @@ impl Database {
             "spec": { "minAvailable": 1, "selector": { "matchLabels": labels } } });
         let budgets = format!("/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets");
         database.client.create(&budgets, &budget).await?;
-        wait::until(wait::CONTROLLERS, "the budget to keep the primary", || async {
+        wait::until(wait::CONTROLLERS, "the budget to protect the primary", || async {
             let status = database.client.get(&format!("{budgets}/db-primary")).await?["status"].clone();
             Ok((status["currentHealthy"] == 1 && status["disruptionsAllowed"] == 0).then_some(()))
         })
@@ -59,7 +59,7 @@ impl Database {
         format!("/apis/postgresql.cnpg.io/v1/namespaces/{}/clusters", self.namespace)
     }
 
-    /// The operator: once the primary's node is cordoned, and when it may, it makes the replica the primary.
+    /// Runs the operator, which promotes the replica once the primary's node is cordoned and `proceed` fires.
     pub fn operator(&self, proceed: oneshot::Receiver<()>) -> JoinHandle<Result<()>> {
         let (client, pods, clusters) = (self.client.clone(), self.pods(), self.clusters());
         let node = format!("/api/v1/nodes/{}", self.primary_node);
@@ -68,19 +68,19 @@ impl Database {
                 Ok((client.get(&node).await?["spec"]["unschedulable"] == true).then_some(()))
             })
             .await?;
-            proceed.await.context("the operator was never let go on")?;
+            proceed.await.context("the operator was never signaled to proceed")?;
             for (name, role) in [("db-1", "replica"), ("db-2", "primary")] {
                 let labels = json!({ "metadata": { "labels": { ROLE: role } } });
                 client.merge(&format!("{pods}/{name}"), &labels).await?;
             }
-            // The old primary starts anew as a replica.
+            // The old primary restarts as a replica.
             client.merge(&format!("{clusters}/db"), &json!({ "status": status("db-2", 1) })).await?;
             Ok(())
         })
     }
 }
 
-/// A reset takes the kind away and leaves its objects in etcd: those of earlier cases are back with it.
+/// A reset deletes the CRD but leaves its objects in etcd, so objects of earlier cases reappear with it.
 async fn remove_leftovers(client: &Client) -> Result<()> {
     const GROUP: &str = "/apis/postgresql.cnpg.io/v1";
     let listed = || async { client.list(&format!("{GROUP}/clusters")).await.map(Some) };
@@ -91,13 +91,13 @@ async fn remove_leftovers(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// The status of a cluster of two instances, so many of which are ready.
+/// The status of a two-instance cluster with `ready` ready instances.
 fn status(primary: &str, ready: u8) -> Value {
     let is_healthy = ready == 2;
     json!({
         "instances": 2, "readyInstances": ready, "currentPrimary": primary, "targetPrimary": primary,
         "phase": if is_healthy { "Cluster in healthy state" } else { "Waiting for the instances to become active" },
-        "conditions": [{ "type": "Ready", "status": if is_healthy { "True" } else { "False" }, "reason": "Played",
+        "conditions": [{ "type": "Ready", "status": if is_healthy { "True" } else { "False" }, "reason": "Fake",
             "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" }],
     })
 }
@@ -114,7 +114,7 @@ fn instance(name: &str, node: &str, role: &str, owner: &Value) -> Value {
     })
 }
 
-/// The kind that owns the pods; the next reset deletes it.
+/// The CRD of the pods' owner. The next reset deletes it.
 fn crd() -> Value {
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",

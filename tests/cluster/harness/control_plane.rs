@@ -1,4 +1,4 @@
-//! etcd, three API servers with their tunnels, controller-manager and scheduler, started, watched over and stopped.
+//! Starts, supervises and stops etcd, three API servers with their tunnels, the controller manager and the scheduler.
 
 use std::fs;
 use std::path::PathBuf;
@@ -20,12 +20,12 @@ use super::proxy::Proxy;
 use super::run::RunFolder;
 use super::{now_micros, wait};
 
-/// How an API server is made to end.
+/// How to stop an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// SIGKILL: refused at once, but listed in the EndpointSlice for 14.5 s more.
+    /// SIGKILL. Connections are refused immediately, but the server stays in the EndpointSlice for another 14.5 s.
     Kill,
-    /// SIGTERM: it takes itself out of the EndpointSlice first.
+    /// SIGTERM. The server removes itself from the EndpointSlice first.
     Term,
 }
 
@@ -57,11 +57,11 @@ struct Placement {
     since: String,
 }
 
-/// The two that know one API server each.
+/// The components that each connect to a single API server.
 const CONTROLLERS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 
 impl ControlPlane {
-    /// Starts all of it; ready is another question (`wait_ready`).
+    /// Starts all processes. Use `wait_ready` to wait for them.
     pub fn start(
         binaries: Binaries,
         pki: Arc<Pki>,
@@ -102,7 +102,7 @@ impl ControlPlane {
         &self.proxies[server - 1]
     }
 
-    /// Starts API server `i` unless it runs.
+    /// Starts API server `i` unless it is running.
     pub fn start_server(&self, i: usize) -> Result<()> {
         let mut processes = self.lock();
         if self.stopping.load(Ordering::Relaxed) {
@@ -121,7 +121,7 @@ impl ControlPlane {
         Ok(())
     }
 
-    /// Ends API server `i` and waits for its end.
+    /// Stops API server `i` and waits for it to exit.
     pub fn stop_server(&self, i: usize, how: Stop) {
         let process = self.lock().servers[i - 1].take();
         match (process, how) {
@@ -135,7 +135,7 @@ impl ControlPlane {
         self.lock().servers[i - 1].as_mut().is_some_and(|process| process.exited().is_none())
     }
 
-    /// Freezes API server `i` (connections are taken, nothing is answered) or lets it go on.
+    /// Freezes or resumes API server `i`. A frozen server accepts connections but does not respond.
     pub fn freeze_server(&self, i: usize, frozen: bool) {
         self.frozen[i - 1].store(frozen, Ordering::Relaxed);
         if let Some(process) = &self.lock().servers[i - 1] {
@@ -143,18 +143,18 @@ impl ControlPlane {
         }
     }
 
-    /// Moves controller-manager and scheduler when they have ended or when their API server is gone. In k3s they die with
-    /// it; left alone, one that leads exits after 10 s, and one that waits for the lease would wait for ever.
+    /// Restarts the controller manager and the scheduler on another API server when they exit or lose theirs. In k3s
+    /// they die with the API server. Unsupervised, a leader would exit after 10 s and a standby would wait forever.
     pub async fn supervise(self: Arc<Self>) {
         while !self.stopping.load(Ordering::Relaxed) {
             for (index, name) in CONTROLLERS.iter().enumerate() {
                 let Some(why) = self.controller_lost(index) else { continue };
-                // Without a server that answers it would only be lost again.
+                // Restarting is pointless without a responding server.
                 let Some(server) = self.ready_server().await else { continue };
                 if self.stopping.load(Ordering::Relaxed) {
                     return;
                 }
-                eprintln!("cluster: {name} {why}, started again at server {server}");
+                eprintln!("cluster: {name} {why}, restarted on server {server}");
                 if let Err(error) = self.start_controller(index, server) {
                     eprintln!("cluster: {error:#}");
                 }
@@ -169,7 +169,7 @@ impl ControlPlane {
             (processes.controllers[index].as_mut()?.exited(), processes.placements[index].server)
         };
         match ended {
-            Some(status) => Some(format!("ended ({})", describe(status))),
+            Some(status) => Some(format!("exited ({})", describe(status))),
             None if !self.is_server_responsive(home) => Some(format!("lost server {home}")),
             None => None,
         }
@@ -180,14 +180,14 @@ impl ControlPlane {
         self.is_server_running(i) && !self.frozen[i - 1].load(Ordering::Relaxed)
     }
 
-    /// Both controllers lead: a lease that was renewed since its controller was started is held by that one.
+    /// Waits until both controllers are leaders, that is, until each Lease was renewed after its controller started.
     pub async fn wait_leaders(&self, client: &Client) -> Result<()> {
         for (index, name) in CONTROLLERS.iter().enumerate() {
             let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}");
             wait::until(wait::CONTROL_PLANE, format!("{name} to lead"), || async {
                 let since = self.lock().placements[index].since.clone();
                 let lease = client.find(&path).await?.unwrap_or(Value::Null);
-                // Both are written in microseconds, and so they sort as text.
+                // Both times have microsecond precision, so they compare as text.
                 Ok(lease["spec"]["renewTime"].as_str().is_some_and(|renewed| renewed > since.as_str()).then_some(()))
             })
             .await
@@ -196,8 +196,8 @@ impl ControlPlane {
         Ok(())
     }
 
-    /// /readyz of each server, and a holder in both leader leases. That all three are listed, which takes up to 16 s when
-    /// they race for the first write, is waited for by the reset that ends the bring-up.
+    /// Waits for /readyz of each server and for both leader Leases. The reset at the end of startup waits until all
+    /// three servers are listed, which takes up to 16 s when they race for the first write.
     pub async fn wait_ready(&self) -> Result<()> {
         for i in 1..=NODES {
             let client = self.client(i).await?;
@@ -210,7 +210,7 @@ impl ControlPlane {
         self.wait_leaders(&self.client(1).await?).await
     }
 
-    /// SIGTERM to all but etcd, up to 5 s, SIGKILL; etcd last, since without it the others do not end.
+    /// Sends SIGTERM, then SIGKILL after 5 s. etcd is stopped last, because the others cannot exit without it.
     pub fn stop(&self) {
         if self.stopping.swap(true, Ordering::Relaxed) {
             return;
@@ -234,7 +234,7 @@ impl ControlPlane {
         }
     }
 
-    /// The harness's own client at server `i`; its requests are not in the audit log.
+    /// The harness's client for server `i`. Its requests are not audited.
     pub async fn client(&self, i: usize) -> Result<Client> {
         Client::new(&self.pki.kubeconfig(&format!("harness-{i}")), "harness").await
     }
@@ -253,7 +253,7 @@ impl ControlPlane {
 
     fn start_controller(&self, index: usize, server: usize) -> Result<()> {
         let name = CONTROLLERS[index];
-        // The old one must be gone first: both would listen on the same port.
+        // Stop the old process first, because both use the same port.
         drop(self.lock().controllers[index].take());
         let arguments = if index == 0 {
             self.kcm_arguments(server)
@@ -264,7 +264,7 @@ impl ControlPlane {
         let process = self.spawn(name, self.binaries.kubernetes(name), arguments, None)?;
         let mut processes = self.lock();
         if self.stopping.load(Ordering::Relaxed) {
-            // `stop` has already taken what there was; this one ends here.
+            // `stop` has already collected the processes, so drop this one here.
             return Ok(());
         }
         processes.controllers[index] = Some(process);
@@ -278,7 +278,7 @@ impl ControlPlane {
         Process::spawn(&Spec { name: name.to_string(), namespace, hostname, program, arguments }, &self.run)
     }
 
-    /// Which processes have ended, for the error of a wait that failed.
+    /// Describes the exited processes for a timeout error.
     fn describe_exits(&self) -> String {
         let mut processes = self.lock();
         let Processes { etcd, servers, controllers, .. } = &mut *processes;
@@ -287,12 +287,12 @@ impl ControlPlane {
         let ended: Vec<_> = names
             .iter()
             .zip(all)
-            .filter_map(|(name, slot)| Some(format!("{name} ended with {}", describe(slot.as_mut()?.exited()?))))
+            .filter_map(|(name, slot)| Some(format!("{name} exited with {}", describe(slot.as_mut()?.exited()?))))
             .collect();
         let logs = self.run.path().join("logs");
         format!(
             "{}; logs in {}",
-            if ended.is_empty() { "all processes run".to_string() } else { ended.join(", ") },
+            if ended.is_empty() { "all processes are running".to_string() } else { ended.join(", ") },
             logs.display()
         )
     }
@@ -338,7 +338,7 @@ impl ControlPlane {
             "--enable-admission-plugins=NodeRestriction".to_string(),
             format!("--egress-selector-config-file={}", self.file(&format!("egress{i}.yaml"))),
             format!("--audit-policy-file={}", self.file("audit.yaml")),
-            // In MB. Else it is rotated at 100, in the middle of a long run, and only one file is read.
+            // In MB. The default rotates at 100 MB, during a long run, and the harness reads only one file.
             "--audit-log-maxsize=10000".to_string(),
             format!("--audit-log-path={}", audit::path(self.run.path(), i).display()),
         ]
@@ -349,7 +349,7 @@ impl ControlPlane {
         let mut arguments = kubeconfigs(&self.file(&format!("kc/kcm-{server}")));
         arguments.extend([
             format!("--client-ca-file={ca}"),
-            // Without it the first start dies: the default rights are not there yet.
+            // Without this flag the first start fails, because the default RBAC roles do not exist yet.
             format!("--requestheader-client-ca-file={ca}"),
             format!("--root-ca-file={ca}"),
             format!("--service-account-private-key-file={}", self.file("pki/sa.key")),

@@ -1,4 +1,4 @@
-//! Plays what k3s writes about its embedded etcd: the node condition `EtcdIsVoter` with a fresh heartbeat.
+//! Fakes the `EtcdIsVoter` node condition and its heartbeat, which k3s writes for its embedded etcd.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::kubelet::Kubelet;
 use super::net::NODES;
 use super::{node_name, now};
 
-/// What the condition of one node says.
+/// The state of one node's condition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Voter {
     /// True, `MemberNotLearner`, heartbeat fresh.
@@ -20,11 +20,11 @@ pub enum Voter {
     Member,
     /// False, `MemberIsLearner`.
     Learner,
-    /// Nothing is written any more: the heartbeat grows old.
+    /// The condition is not updated, so its heartbeat becomes stale.
     Silent,
 }
 
-/// The writer's switches.
+/// The desired state of each node's condition.
 #[derive(Clone, Default)]
 pub struct Voters {
     states: Arc<Mutex<[Voter; NODES]>>,
@@ -39,20 +39,20 @@ impl Voters {
         self.states.lock().unwrap_or_else(PoisonError::into_inner)[node - 1]
     }
 
-    /// Writes every 3 s for as long as the cluster lives. A node that is down, or whose server is, writes nothing: both
-    /// are one process in k3s.
+    /// Updates the conditions every 3 s. Skips a node if it or its API server is down, because both are one process in
+    /// k3s.
     pub async fn run(self, plane: Arc<ControlPlane>, kubelets: Arc<[Kubelet]>) {
         let mut clients = Vec::new();
         for i in 1..=NODES {
             match plane.client(i).await {
                 Ok(client) => clients.push(client.with_agent("etcd-voter-double")),
-                Err(error) => return eprintln!("cluster: etcd voters are not played: {error:#}"),
+                Err(error) => return eprintln!("cluster: cannot fake the etcd voters: {error:#}"),
             }
         }
         loop {
             for (i, client) in (1..=NODES).zip(&clients) {
                 if kubelets[i - 1].is_up() && plane.is_server_running(i) && self.state(i) != Voter::Silent {
-                    // A server that is just starting is asked again in 3 s.
+                    // A server that is still starting is retried in 3 s.
                     write(client, i, self.state(i)).await.ok();
                 }
             }

@@ -1,4 +1,4 @@
-//! An HTTP server in the hub that answers kured's question as a case tells it, and keeps what was asked.
+//! A fake Prometheus in the hub that returns configured responses to kured's queries and records the requests.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,21 +16,21 @@ use tokio::task::AbortHandle;
 
 use super::net::HUB;
 
-/// A request.
+/// A request that the server received.
 #[derive(Clone, Debug)]
 pub struct RecordedRequest {
     pub node: String,
     pub method: String,
     /// Path and query.
     pub uri: String,
-    /// Names and values in the order in which they came.
+    /// Names and values in the order received.
     pub headers: Vec<(String, String)>,
     pub body: String,
-    /// Address and port of the other end: one per connection.
+    /// The peer's address, which identifies the connection.
     pub from: SocketAddr,
 }
 
-/// An answer.
+/// A configured response.
 #[derive(Clone, Debug)]
 pub struct CannedResponse {
     pub status: u16,
@@ -45,7 +45,7 @@ struct State {
     responses: BTreeMap<String, CannedResponse>,
 }
 
-/// The server; it ends on drop, with its connections.
+/// The server. Dropping it closes the listener and all connections.
 pub struct FakePrometheus {
     port: u16,
     state: Arc<Mutex<State>>,
@@ -53,9 +53,9 @@ pub struct FakePrometheus {
 }
 
 impl FakePrometheus {
-    /// Listens at a free port. To be called inside the hub.
+    /// Listens on a free port. Must be called inside the hub.
     pub async fn start() -> Result<Self> {
-        let listener = TcpListener::bind((HUB, 0)).await.context("the answerer cannot listen")?;
+        let listener = TcpListener::bind((HUB, 0)).await.context("the fake Prometheus cannot listen")?;
         let port = listener.local_addr()?.port();
         let state: Arc<Mutex<State>> = Arc::default();
         let task = tokio::spawn(accept(listener, Arc::clone(&state))).abort_handle();
@@ -67,13 +67,13 @@ impl FakePrometheus {
         format!("http://{HUB}:{}/kured/{{node}}", self.port)
     }
 
-    /// What a path below `/kured/` is answered from now on; everything else is 404.
+    /// Sets the response for a path under `/kured/`. Other paths return 404.
     pub fn set(&self, node: &str, status: u16, body: &str) {
         let canned = CannedResponse { status, body: body.to_string(), location: None };
         self.lock().responses.insert(node.to_string(), canned);
     }
 
-    /// Sends a node to another one's answers.
+    /// Redirects a node's queries to another path.
     pub fn redirect(&self, node: &str, to: &str) {
         let location = Some(format!("/kured/{to}/api/v1/query"));
         self.lock().responses.insert(node.to_string(), CannedResponse { status: 307, body: String::new(), location });
@@ -131,7 +131,7 @@ async fn respond(
         from,
     });
     let canned = canned.unwrap_or(CannedResponse { status: 404, body: String::new(), location: None });
-    // A server of which only GET is implemented.
+    // A configured 405 imitates a server that supports only GET.
     let status = if canned.status == 405 && parts.method == http::Method::GET { 200 } else { canned.status };
     let mut response = Response::builder().status(status);
     if let Some(location) = canned.location {

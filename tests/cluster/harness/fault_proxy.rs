@@ -1,4 +1,5 @@
-//! Stands between a client and API server 1 and spoils the answers of one list: everything else passes as it is.
+//! A proxy in front of API server 1 that injects faults into the list responses of one resource. Other requests pass
+//! unchanged.
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -18,29 +19,29 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::Cluster;
 use super::client::Client;
 
-/// What happens to the answers of the one list.
+/// The fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListFault {
-    /// None comes.
+    /// No response.
     Hang,
-    /// A page for people, with status 200.
+    /// An HTML page with status 200.
     Html,
-    /// JSON of some other kind, with status 200.
+    /// JSON of another kind with status 200.
     OtherKind,
-    /// The right answer, broken off in the middle.
+    /// The correct response, truncated.
     Truncated,
     /// 500 with a Status.
     Error,
-    /// The right list, and in its first object a field of the wrong type.
+    /// The correct list, but this field of its first object has the wrong type.
     WrongType(&'static str),
-    /// The first is 429 "storage is (re)initializing". It is asked for without its `limit`, with which a server reads
-    /// past a cache that is not ready; where somebody else has woken the cache already, the answer is played.
+    /// The first response is 429 "storage is (re)initializing". The request is forwarded without its `limit`, which
+    /// would bypass the unready cache. If the cache is already initialized, the response is faked.
     Starting,
 }
 
 type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
-/// A proxy of plain HTTP. It ends when it is dropped.
+/// A plain HTTP proxy that stops on drop.
 pub struct FaultProxy {
     kubeconfig: PathBuf,
     shared: Arc<Shared>,
@@ -49,7 +50,7 @@ pub struct FaultProxy {
 
 struct Shared {
     client: Client,
-    /// The last part of the lists' paths, such as `volumes`.
+    /// The last path segment of the affected lists, such as `volumes`.
     resource: &'static str,
     fault: ListFault,
     injected: AtomicU64,
@@ -57,8 +58,8 @@ struct Shared {
 }
 
 impl FaultProxy {
-    /// Listens in the hub. Its kubeconfig leads here by plain HTTP; API servers that are asked at their own addresses get
-    /// the identity of `admin` as ever.
+    /// Listens in the hub. Its kubeconfig points here over plain HTTP and keeps the `admin` credentials for direct
+    /// requests to the API servers.
     pub async fn start(cluster: &Cluster, resource: &'static str, fault: ListFault) -> Result<Self> {
         let client = cluster.admin(1, "garbler").await?;
         let shared =
@@ -70,17 +71,17 @@ impl FaultProxy {
         Ok(Self { kubeconfig, shared, task })
     }
 
-    /// The kubeconfig whose current context leads here.
+    /// The kubeconfig whose current context points to this proxy.
     pub fn kubeconfig(&self) -> &Path {
         &self.kubeconfig
     }
 
-    /// How often the API server itself said that its storage is starting.
+    /// How often the API server itself reported that its storage is initializing.
     pub fn refused(&self) -> u64 {
         self.shared.refused.load(Ordering::Relaxed)
     }
 
-    /// How many answers were spoiled.
+    /// The number of affected responses.
     pub fn injected(&self) -> u64 {
         self.shared.injected.load(Ordering::Relaxed)
     }
@@ -92,7 +93,7 @@ impl Drop for FaultProxy {
     }
 }
 
-/// The kubeconfig of `admin` with another address for its first server.
+/// Writes a copy of the `admin` kubeconfig whose first server is this proxy.
 fn write_kubeconfig(admin: &Path, port: u16) -> Result<PathBuf> {
     let mut config: Value = serde_json::from_str(&std::fs::read_to_string(admin)?)?;
     config["clusters"][0]["cluster"]["server"] = format!("http://127.0.0.1:{port}").into();
@@ -113,7 +114,7 @@ async fn connection(stream: TcpStream, shared: Arc<Shared>) {
         let shared = shared.clone();
         async move { Ok::<_, Infallible>(shared.respond(&request).await) }
     });
-    // A client that hangs up, and a body that is broken off on purpose, are no faults of the proxy.
+    // Ignore client disconnects and deliberately truncated bodies.
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }
 
@@ -175,7 +176,7 @@ fn response(status: u16, kind: &str, body: &str) -> Response<Body> {
     response
 }
 
-/// Half of a body, then the end of the connection.
+/// Sends half of the body and resets the connection.
 fn truncated(body: &str) -> Response<Body> {
     let half = Bytes::from(body.as_bytes()[..body.len() / 2].to_vec());
     let frames = [Ok(Frame::data(half)), Err(std::io::Error::from(std::io::ErrorKind::ConnectionReset))];

@@ -1,7 +1,7 @@
-//! The kubelet double: a node with its own identity whose pods run, end and restart, and which can go down for a while.
+//! A fake kubelet: a node with its own identity that runs, terminates and restarts pods, and that can go down.
 //!
-//! While the node is up one *session* is alive: the HTTPS server, the heartbeat and the pod loop. Going down drops the
-//! session with all of its tasks and connections; coming back starts a new one, with a new boot ID unless it is kept.
+//! While the node is up, one *session* runs the HTTPS server, the heartbeat and the pod loop. Going down drops the
+//! session with its tasks and connections. Coming back starts a new session, by default with a new boot ID.
 
 mod node;
 mod pods;
@@ -23,19 +23,19 @@ use super::net::{NODES, Runtime, address};
 use super::node_name;
 use super::pki::Pki;
 
-/// Within the grace period two servers can be tried.
+/// Short enough to try two servers within the node's grace period.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
-/// How long the own API server is not asked first after it gave no answer.
+/// How long the local API server is deprioritized after it failed to respond.
 const AVOIDED: Duration = Duration::from_secs(15);
 
-/// A pod asked its node to go down, as the `pod` action of maint does.
+/// A pod's request to reboot its node, as in maint's `pod` action.
 #[derive(Clone, Copy, Debug)]
 pub struct RebootRequest {
     pub node: usize,
     pub seconds: u64,
 }
 
-/// The double of one node.
+/// The fake kubelet of one node.
 pub struct Kubelet {
     shared: Arc<Shared>,
 }
@@ -44,23 +44,23 @@ pub struct Kubelet {
 struct Power {
     up: bool,
     boot_id: String,
-    /// The containers were started again since the last session.
+    /// Whether the containers were restarted since the last session.
     restarted: bool,
 }
 
 struct Shared {
     index: usize,
     name: String,
-    /// Own API server first, as requests go.
+    /// In order of preference, with the local API server first.
     servers: Vec<Client>,
-    /// Since when the own API server gives no answers: the others are asked first for a while.
+    /// When the local API server last failed to respond.
     own_failed: Mutex<Option<Instant>>,
     power: watch::Sender<Power>,
     healthy: AtomicBool,
     next_pod: AtomicU32,
-    /// Requests to our own HTTPS server.
+    /// Requests to the HTTPS server.
     requests: AtomicU64,
-    /// Pods (by uid) that already made the node reboot.
+    /// The uids of pods that have already rebooted the node.
     rebooted_by: Mutex<HashSet<String>>,
     reboots: mpsc::UnboundedSender<RebootRequest>,
     tls: Arc<rustls::ServerConfig>,
@@ -102,12 +102,12 @@ impl Kubelet {
         Ok(Self { shared })
     }
 
-    /// The node is gone at once: no lease, no listener, no open connections, pod events unheard.
+    /// Takes the node down immediately: stops Lease renewals, the listener, open connections and the pod loop.
     pub fn down(&self) {
         self.shared.power.send_if_modified(|power| std::mem::replace(&mut power.up, false));
     }
 
-    /// The node is back, after a boot or (`keep_boot_id`) after having been cut off only.
+    /// Brings the node back after a reboot or, with `keep_boot_id`, after a network outage.
     pub fn up(&self, keep_boot_id: bool) {
         let index = self.shared.index;
         self.shared.power.send_if_modified(|power| {
@@ -129,19 +129,19 @@ impl Kubelet {
         self.shared.power.borrow().boot_id.clone()
     }
 
-    /// What /healthz answers: `ok`, or 500.
+    /// Sets whether /healthz returns `ok` or 500.
     pub fn set_healthy(&self, healthy: bool) {
         self.shared.healthy.store(healthy, Ordering::Relaxed);
     }
 
-    /// How many requests its HTTPS server has answered.
+    /// The number of requests that the HTTPS server has handled.
     pub fn request_count(&self) -> u64 {
         self.shared.requests.load(Ordering::Relaxed)
     }
 }
 
 impl Shared {
-    /// One request with the node's identity: at its own API server, and at the others when that does not answer.
+    /// Sends a request as the node to the local API server, falling back to the others.
     async fn request(
         &self,
         method: Method,
@@ -164,7 +164,8 @@ impl Shared {
         Err(last)
     }
 
-    /// A frozen server would else delay each lease renewal by the time of an answer, and the node would be declared dead.
+    /// Skips a local server that failed recently. A frozen one would delay each Lease renewal until the node is marked
+    /// unknown.
     fn first_server(&self) -> usize {
         let failed = *self.own_failed.lock().unwrap_or_else(PoisonError::into_inner);
         usize::from(failed.is_some_and(|at| at.elapsed() < AVOIDED))
@@ -193,7 +194,7 @@ impl Shared {
         self.rebooted_by.lock().unwrap_or_else(PoisonError::into_inner).contains(uid)
     }
 
-    /// Remembers that this pod made the node reboot; false when it already had.
+    /// Records that this pod rebooted the node. Returns false if it already had.
     fn mark_rebooted(&self, uid: &str) -> bool {
         self.rebooted_by.lock().unwrap_or_else(PoisonError::into_inner).insert(uid.to_string())
     }
@@ -216,7 +217,7 @@ async fn run_sessions(shared: Arc<Shared>) {
     }
 }
 
-/// Looks like the kernel's: a random UUID. The kernel itself makes them.
+/// Returns a random UUID from the kernel, like a real boot ID.
 fn new_boot_id(index: usize) -> String {
     let random = std::fs::read_to_string("/proc/sys/kernel/random/uuid");
     random.map_or_else(|_| format!("boot-{index}-{}", super::now_micros()), |text| text.trim().to_string())

@@ -1,8 +1,8 @@
-//! kured on the test cluster: its objects, and its double as one process per node, supervised as by a kubelet.
+//! Installs kured's objects on the test cluster and supervises one fake kured process per node, as a kubelet would.
 //!
-//! Each process lives in its node's network namespace with what a pod would have: address of the node's own API server,
-//! a token of the service account, a sentinel file. The reboot command leaves a file, and the supervisor plays the
-//! rest: one second later the process is killed and the node goes down.
+//! Each process runs in its node's network namespace with the local API server's address, a service account token and a
+//! sentinel file. The reboot command only creates a file. One second later the supervisor kills the process and takes
+//! the node down.
 
 use std::fs;
 use std::path::PathBuf;
@@ -31,25 +31,25 @@ pub const DAEMONSET: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kur
 /// The annotation with the lock.
 pub const LOCK: &str = "weave.works/kured-node-lock";
 
-/// From a reboot command to the end of the process and of the node.
+/// The delay between the reboot command and the node going down.
 const SHUTDOWN_DELAY: Duration = Duration::from_secs(1);
-/// From the answer of the kubelet's port to the first process.
+/// The delay between the kubelet's port opening and kured starting.
 const START_DELAY: Duration = Duration::from_secs(1);
-/// From an exit to the next process.
+/// The delay before an exited process is restarted.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
-/// How often a process and its reboot file are looked at.
+/// How often the process and its reboot file are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Pods of the DaemonSet become ready.
+/// The time for the DaemonSet's pods to become ready.
 const PODS: Limit = Limit::seconds("kured-pods", 60);
 
-/// The kureds of a cluster; killed on drop.
+/// The kured processes of a cluster, killed on drop.
 pub struct Kureds {
     nodes: Vec<Arc<Node>>,
     tasks: Vec<AbortHandle>,
 }
 
-/// One node's.
+/// The kured of one node.
 struct Node {
     cluster: Arc<Cluster>,
     index: usize,
@@ -58,14 +58,14 @@ struct Node {
     process: Mutex<Option<Process>>,
     starts: AtomicU64,
     pid: AtomicU32,
-    /// Nobody starts it anew.
+    /// Whether restarts are suspended.
     suspended: AtomicBool,
     down_seconds: u64,
 }
 
 impl Kureds {
-    /// Creates kured's objects in one of their forms, and the credentials of the processes. `{node}` in a flag is the
-    /// node's name. Nothing runs yet.
+    /// Creates kured's objects in the given form and the processes' credentials. `{node}` in a flag is replaced by the
+    /// node's name. Starts nothing.
     pub async fn install(cluster: &Arc<Cluster>, form: Form, flags: &[&str], down_seconds: u64) -> Result<Self> {
         let client = cluster.any_client().await?;
         for (path, object) in access(form, NAMESPACE) {
@@ -78,8 +78,8 @@ impl Kureds {
         Self::processes(cluster, &flags, down_seconds).await
     }
 
-    /// The same where the DaemonSet is there already: the processes have its flags, and these behind them. Only account
-    /// and rights are made.
+    /// Like `install` for an existing DaemonSet, so only the account and RBAC are created. The processes get the
+    /// DaemonSet's flags followed by `flags`.
     pub async fn from_daemonset(cluster: &Arc<Cluster>, flags: &[&str], down_seconds: u64) -> Result<Self> {
         let client = cluster.any_client().await?;
         for (path, object) in access(Form::Manifest, NAMESPACE) {
@@ -119,10 +119,10 @@ impl Kureds {
         Ok(Self { nodes, tasks: Vec::new() })
     }
 
-    /// Starts one process per node and supervises it. To be called inside the hub.
+    /// Starts and supervises one process per node. Must be called inside the hub.
     pub fn start(&mut self) -> Result<()> {
         for node in &self.nodes {
-            // What the kureds of an earlier case said is not theirs.
+            // Discard the log of an earlier case.
             let log = node.cluster.run.log(&node.name());
             if log.exists() {
                 fs::remove_file(&log).with_context(|| format!("cannot remove {}", log.display()))?;
@@ -151,31 +151,31 @@ impl Kureds {
         Ok(&self.nodes[node_index(name)? - 1])
     }
 
-    /// Makes a node want a reboot, or not.
+    /// Creates or removes a node's sentinel file.
     pub fn set_reboot_required(&self, name: &str, required: bool) -> Result<()> {
         let path = self.node(name)?.sentinel();
         let done = if required { fs::write(&path, "") } else { fs::remove_file(&path) };
         done.with_context(|| format!("cannot change {}", path.display()))
     }
 
-    /// Lets a node's reboot command fail from now on.
+    /// Makes a node's reboot command fail.
     pub fn break_reboot(&self, name: &str) -> Result<()> {
         fs::write(self.node(name)?.folder.join("reboot"), "#!/bin/sh\nexit 1\n")?;
         Ok(())
     }
 
-    /// Lets it end well from now on, and do nothing.
+    /// Makes a node's reboot command succeed without any effect.
     pub fn ignore_reboot(&self, name: &str) -> Result<()> {
         fs::write(self.node(name)?.folder.join("reboot"), "#!/bin/sh\nexit 0\n")?;
         Ok(())
     }
 
-    /// Lets it work again.
+    /// Restores a node's reboot command.
     pub fn restore_reboot(&self, name: &str) -> Result<()> {
         self.node(name)?.write_reboot_command()
     }
 
-    /// SIGKILL, and nobody starts the next process until the node is looked after again.
+    /// Kills a node's kured and suspends restarts, or resumes restarts.
     pub fn set_suspended(&self, name: &str, suspended: bool) -> Result<()> {
         let node = self.node(name)?;
         node.suspended.store(suspended, Ordering::Relaxed);
@@ -185,13 +185,13 @@ impl Kureds {
         Ok(())
     }
 
-    /// SIGKILL; the next process begins 5 s later.
+    /// Sends SIGKILL. The process is restarted 5 s later.
     pub fn kill(&self, name: &str) -> Result<()> {
         self.node(name)?.kill();
         Ok(())
     }
 
-    /// How many processes a node has had.
+    /// How often a node's kured has been started.
     pub fn start_count(&self, name: &str) -> Result<u64> {
         Ok(self.node(name)?.starts.load(Ordering::Relaxed))
     }
@@ -201,7 +201,7 @@ impl Kureds {
         Ok(self.node(name)?.pid.load(Ordering::Relaxed))
     }
 
-    /// A node's log, of all its processes.
+    /// The combined log of a node's kured processes.
     pub fn log(&self, name: &str) -> Result<String> {
         let node = self.node(name)?;
         Ok(fs::read_to_string(node.cluster.run.log(&node.name())).unwrap_or_default())
@@ -219,7 +219,7 @@ impl Drop for Kureds {
     }
 }
 
-/// A flag of the manifest; only a kubelet puts the node's name in.
+/// Converts a flag from the manifest. There is no kubelet to expand the node name variable.
 fn flag_of(value: Value) -> String {
     value.as_str().unwrap_or_default().replace("$(KURED_NODE_ID)", "{node}")
 }
@@ -229,14 +229,14 @@ async fn token(client: &Client) -> Result<String> {
     let request = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
         "spec": { "expirationSeconds": 86400 } });
     let response = client.create(&path, &request).await?;
-    response["status"]["token"].as_str().map(str::to_string).context("no token in the answer")
+    response["status"]["token"].as_str().map(str::to_string).context("no token in the response")
 }
 
-/// The lock as it is; none when nobody holds it.
+/// The current lock, or `None` if it is free.
 pub async fn lock(client: &Client) -> Result<Option<Value>> {
     let daemonset = client.get(DAEMONSET).await?;
     let text = daemonset["metadata"]["annotations"][LOCK].as_str();
-    text.map(|text| serde_json::from_str(text).context("the lock is no JSON")).transpose()
+    text.map(|text| serde_json::from_str(text).context("the lock is not valid JSON")).transpose()
 }
 
 /// Deletes what `install` created.
@@ -261,7 +261,7 @@ impl Node {
         self.folder.join("reboot-asked")
     }
 
-    /// No sentinel and no wish of an earlier case.
+    /// Removes the sentinel and the reboot marker of an earlier case.
     fn clear_markers(&mut self) {
         for path in [self.sentinel(), self.reboot_marker()] {
             fs::remove_file(path).ok();
@@ -276,7 +276,7 @@ impl Node {
         Ok(())
     }
 
-    /// Nothing of this program's environment reaches the process.
+    /// Starts the process with a clean environment.
     fn start(&self) -> Result<()> {
         let path = std::env::var("PATH").unwrap_or_default();
         let mut arguments = vec!["-i".to_string(), format!("PATH={path}")];
@@ -284,7 +284,7 @@ impl Node {
         arguments.push("KUBERNETES_SERVICE_PORT=6443".to_string());
         arguments.push(format!("KURED_NODE_ID={}", node_name(self.index)));
         arguments.push(self.cluster.binaries.built("fake-kured").display().to_string());
-        // Of two flags of a name the last one counts: nothing may lead out of here.
+        // The last occurrence of a flag wins, so the paths below keep the process inside the test directory.
         arguments.extend(self.flags.iter().cloned());
         arguments.push(format!("--credentials={}", self.folder.display()));
         arguments.push(format!("--reboot-sentinel={}", self.sentinel().display()));
@@ -325,7 +325,7 @@ impl Node {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             if !self.is_up() {
-                // Somebody else took the node down.
+                // The case took the node down.
                 self.kill();
                 fs::remove_file(self.sentinel()).ok();
                 self.restart_after_boot().await?;
@@ -333,7 +333,7 @@ impl Node {
                 tokio::time::sleep(SHUTDOWN_DELAY).await;
                 self.kill();
                 fs::remove_file(self.reboot_marker())?;
-                // The folder of the real one does not outlive a boot.
+                // A real sentinel's directory does not survive a reboot.
                 fs::remove_file(self.sentinel()).ok();
                 self.cluster.reboot(&node_name(self.index), self.down_seconds).await?;
                 self.restart_after_boot().await?;

@@ -1,4 +1,4 @@
-//! A thousand more nodes, played by kwok in the hub: each has an address of its own, a lease and a kubelet's port.
+//! Adds about a thousand nodes that kwok fakes in the hub. Each has its own address, Lease and kubelet port.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -11,7 +11,7 @@ use super::process::{Process, Spec};
 use super::wait::{self, Limit};
 use super::{Cluster, objects};
 
-/// With the three others they are 1,000.
+/// 1,000 together with the three test nodes.
 pub const NODES: u16 = 997;
 const RANGE: &str = "10.78.0.0/16";
 const ALL: &str = "/api/v1/nodes?labelSelector=test%3Dkwok";
@@ -23,12 +23,12 @@ pub fn address(index: u16) -> Ipv4Addr {
     Ipv4Addr::new(10, 78, high, low)
 }
 
-/// Whether an address is one of those.
+/// Whether an address belongs to a kwok node.
 pub fn has(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V4(ip) if (address(0)..address(NODES)).contains(&ip))
 }
 
-/// Builds kwok where it is missing, starts it, and waits until its nodes are Ready.
+/// Builds kwok if needed, starts it, and waits until its nodes are Ready.
 pub async fn start(cluster: &Cluster) -> Result<Process> {
     let program = tokio::task::spawn_blocking(Binaries::kwok).await??;
     cluster.network.route_to_hub(RANGE)?;
@@ -50,17 +50,17 @@ pub async fn start(cluster: &Cluster) -> Result<Process> {
         Spec { name: "kwok".into(), namespace: cluster.hub_path(), hostname: None, program: "env".into(), arguments };
     let mut process = Process::spawn(&spec, &cluster.run)?;
     stream::iter(0..NODES).map(create).buffer_unordered(4).try_collect::<()>().await?;
-    ensure!(process.exited().is_none(), "kwok has ended, see {}", cluster.run.log("kwok").display());
+    ensure!(process.exited().is_none(), "kwok exited, see {}", cluster.run.log("kwok").display());
     wait::until(READY, "kwok's nodes to be Ready", || async {
         let ready = client.list(ALL).await?.iter().filter(|node| objects::is_true(node, "Ready")).count();
-        ensure!(ready == usize::from(NODES), "{ready} are");
+        ensure!(ready == usize::from(NODES), "{ready} are Ready");
         Ok(Some(()))
     })
     .await?;
     Ok(process)
 }
 
-/// Deletes its nodes; their leases follow them.
+/// Deletes the kwok nodes. Their Leases are garbage-collected.
 pub async fn remove(cluster: &Cluster) -> Result<()> {
     let client = cluster.client(1).await?.with_timeout(READY.duration);
     wait::until(READY, "kwok's nodes to go", || async { client.delete(ALL, None).await.map(Some) }).await

@@ -1,4 +1,4 @@
-//! Longhorn in the small: its CRDs and the objects of a healthy three-node installation, without any storage behind them.
+//! A fake Longhorn: its CRDs and the objects of a healthy three-node installation, without real storage.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,10 +10,10 @@ use super::client::Client;
 use super::net::NODES;
 use super::{node_name, now, objects, wait};
 
-/// Where Longhorn lives.
+/// Longhorn's namespace.
 pub const NAMESPACE: &str = "longhorn-system";
 const GROUP: &str = "/apis/longhorn.io/v1beta2/namespaces/longhorn-system";
-/// When all was built and became healthy.
+/// When all objects were created and became healthy.
 const LONG_AGO: &str = "2026-01-01T00:00:00Z";
 const SIZE: &str = "10737418240";
 
@@ -49,22 +49,22 @@ const SETTINGS: [(&str, &str); 10] = [
 /// The volumes, with the node each is attached to (0 = detached).
 pub const VOLUMES: [(&str, usize); 3] = [("pvc-home", 1), ("pvc-media", 2), ("pvc-archive", 0)];
 
-/// What is wrong with a volume, if anything; the number is the node (from 1) of the replica in question.
+/// The state of a volume. The number is the node (from 1) of the affected replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Volume {
-    /// Attached with three good replicas, or (the archive) detached with three.
+    /// Three healthy replicas. The volume is attached, except for the archive.
     Healthy,
-    /// Degraded, one replica is being built at 42 %.
+    /// Degraded, with one replica rebuilding at 42%.
     Rebuilding(usize),
-    /// Degraded, one replica has failed and nothing is rebuilt before the replenishment interval is over.
+    /// Degraded, with one failed replica that is not rebuilt until the replenishment interval has passed.
     Waiting(usize),
-    /// Healthy with the one replica that it wants, on this node.
+    /// Healthy, configured with a single replica on this node.
     SingleReplica(usize),
     /// All replicas have failed.
     Faulted,
 }
 
-/// The volumes' states and the settings, as they should be; written to the API on each change.
+/// The desired volume states and settings. Each change is written to the API.
 #[derive(Clone, Default)]
 pub struct Longhorn {
     desired: Arc<Mutex<Desired>>,
@@ -77,7 +77,7 @@ struct Desired {
 }
 
 impl Longhorn {
-    /// The CRDs and everything healthy.
+    /// Creates the CRDs and a healthy installation.
     pub async fn create(&self, client: &Client) -> Result<()> {
         let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } });
         client.ensure("/api/v1/namespaces", &namespace).await?;
@@ -105,7 +105,7 @@ impl Longhorn {
         self.apply(client).await
     }
 
-    /// Everything healthy again, settings at their defaults.
+    /// Restores healthy volumes and default settings.
     pub async fn reset(&self, client: &Client) -> Result<()> {
         *self.lock() = Desired::default();
         self.apply(client).await
@@ -152,8 +152,7 @@ impl Longhorn {
     }
 }
 
-/// Removes Longhorn as far as the API knows of it; `Longhorn::create` brings it back. Waits until no server serves it any
-/// more.
+/// Deletes Longhorn's CRDs and waits until they are no longer served. `Longhorn::create` restores them.
 pub async fn remove(client: &Client) -> Result<()> {
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     for (plural, _) in KINDS {
@@ -170,7 +169,7 @@ pub async fn remove(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// Makes the objects of one kind what they should be; those that are right already are not written.
+/// Reconciles the objects of one kind, skipping those that are up to date.
 async fn sync(client: &Client, plural: &str, kind: &str, desired: Vec<Value>) -> Result<()> {
     let path = format!("{GROUP}/{plural}");
     let mut present: BTreeMap<String, Value> = BTreeMap::new();
@@ -193,7 +192,7 @@ async fn sync(client: &Client, plural: &str, kind: &str, desired: Vec<Value>) ->
             Some(old) => put(client, &format!("{path}/{name}"), &mut object, &old).await?,
         };
         if object.get("status").is_some() {
-            // The first write drops the status, so it goes by its own way.
+            // The first write ignores the status, so write it through the subresource.
             put(client, &format!("{path}/{name}/status"), &mut object, &stored).await?;
         }
     }
@@ -226,7 +225,7 @@ pub fn crd(plural: &str, kind: &str) -> Value {
     })
 }
 
-/// The lists of all kinds.
+/// The list paths of all kinds.
 pub fn paths() -> impl Iterator<Item = String> {
     KINDS.iter().map(|(plural, _)| format!("{GROUP}/{plural}"))
 }
@@ -366,7 +365,7 @@ fn instance_manager(i: usize, detached: &[String]) -> Value {
     })
 }
 
-/// What Longhorn protects an instance manager by. No pod of it runs here, so that it holds nothing.
+/// The budget that protects an instance manager. It blocks nothing here, because no such pod runs.
 fn budget(i: usize) -> Value {
     let labels = json!({ "longhorn.io/component": "instance-manager", "longhorn.io/node": node_name(i) });
     json!({
@@ -376,7 +375,7 @@ fn budget(i: usize) -> Value {
     })
 }
 
-/// Longhorn's own attachment of a volume, as its CSI driver asks for it; a detached one has no ticket.
+/// Longhorn's VolumeAttachment as its CSI driver requests it. A detached volume has no ticket.
 fn attachment(volume: &str, attached: usize) -> Value {
     let ticket = |node: usize| json!({ "csi": { "id": "csi", "type": "csi-attacher", "nodeID": node_name(node), "generation": 0 } });
     json!({

@@ -1,5 +1,5 @@
-//! `maint serve` on the test cluster: replicas that are started, stopped, killed and frozen by name, each with a service
-//! account of its own, so that the audit log tells them apart.
+//! Runs `maint serve` on the test cluster. Replicas can be started, stopped, killed and frozen by name. Each has its
+//! own service account, so that the audit log distinguishes them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,21 +21,21 @@ use super::{Cluster, maint_settings as settings, objects};
 
 /// maint's own namespace.
 pub const NAMESPACE: &str = "maint";
-/// The records.
+/// The API path of Maintenances.
 pub const MAINTENANCES: &str = "/apis/maint.dev/v1alpha1/maintenances";
-/// The reports.
+/// The API path of MaintenanceReports.
 pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 /// The leader's Lease.
 pub const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/maint/leases/maint";
 /// Two replicas, as in a real installation.
 pub const REPLICAS: [&str; 2] = ["maint-a", "maint-b"];
-/// Where they listen, in the hub.
+/// The replicas' listen addresses in the hub.
 pub const ADDRESSES: [SocketAddr; 2] =
     [SocketAddr::new(IpAddr::V4(HUB), 18_080), SocketAddr::new(IpAddr::V4(HUB), 18_081)];
 
-/// A verb that watches a run to its end.
-const SUBCOMMAND: Limit = Limit::seconds("verb", 150);
-/// A Lease runs out, and its next holder is seen.
+/// Long enough for a subcommand that watches a run to its end.
+const SUBCOMMAND: Limit = Limit::seconds("subcommand", 150);
+/// Long enough for a Lease to expire and be acquired.
 const REPLICA: Limit = Limit::seconds("replica-leads", 45);
 
 /// maint on the cluster: its CRDs, accounts, settings and replicas. The replicas are killed on drop.
@@ -43,9 +43,9 @@ pub struct Maint {
     cluster: Arc<Cluster>,
     pub webhooks: Webhooks,
     config: PathBuf,
-    /// The settings but for their top.
+    /// The configuration without its top-level keys.
     tables: String,
-    /// The setting `monitor`, unless the top has it.
+    /// The default `monitor` setting, used unless the top-level keys set it.
     monitor: &'static str,
     kubeconfigs: BTreeMap<String, PathBuf>,
     replicas: BTreeMap<String, Process>,
@@ -54,25 +54,25 @@ pub struct Maint {
 }
 
 impl Maint {
-    /// Installs CRDs, namespace, accounts and settings. Each of `run` replaces a time of the settings' table `[run]`.
+    /// Installs the CRDs, namespace, accounts and settings. `run` overrides keys of the `[run]` table.
     pub async fn install(cluster: &Arc<Cluster>, run: &[(&str, u64)]) -> Result<Self> {
         Self::install_with(cluster, run, "").await
     }
 
-    /// The same with further keys of the settings' top.
+    /// Like `install`, with additional top-level settings.
     pub async fn install_with(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str) -> Result<Self> {
         let mut maint = Self::settings(cluster, run, top, settings::NO_MONITOR).await?;
         maint.objects().await?;
         Ok(maint)
     }
 
-    /// Only the settings: the cluster has what the manifests of `deploy/` have made, and both replicas are the service
-    /// account of those, with its rights and the probe's account.
+    /// Writes only the settings, for a cluster on which `deploy/` was applied. Both replicas use the manifests' service
+    /// account and probe account.
     pub async fn from_manifests(cluster: &Arc<Cluster>) -> Result<Self> {
         Self::from_manifests_with(cluster, "").await
     }
 
-    /// The same with further keys of the settings' top.
+    /// Like `from_manifests`, with additional top-level settings.
     pub async fn from_manifests_with(cluster: &Arc<Cluster>, top: &str) -> Result<Self> {
         let mut maint = Self::settings(cluster, &[], top, settings::MONITOR).await?;
         for name in REPLICAS {
@@ -102,20 +102,20 @@ impl Maint {
         Ok(maint)
     }
 
-    /// Writes the settings anew with other keys at their top; a replica reads them when it starts.
+    /// Rewrites the configuration with these top-level settings. Replicas read it at startup.
     pub fn write_settings(&self, top: &str) -> Result<()> {
         let monitor = if top.contains("monitor =") { "" } else { self.monitor };
         let text = format!("namespace = \"{NAMESPACE}\"\n{monitor}\n{top}\n{}", self.tables);
         fs::write(&self.config, text).with_context(|| format!("cannot write {}", self.config.display()))
     }
 
-    /// Writes the settings anew without the receiver that never answers, which is their last table.
+    /// Rewrites the configuration without its last table, the unreachable receiver.
     pub fn drop_dead_receiver(&mut self, top: &str) -> Result<()> {
         self.tables.truncate(self.tables.rfind("[[notify.webhook]]\nname = \"dead\"").context("no dead receiver")?);
         self.write_settings(top)
     }
 
-    /// Changes a time of the table `[run]` and writes the settings anew.
+    /// Changes a key of the `[run]` table and rewrites the configuration.
     pub fn set_run(&mut self, key: &str, seconds: u64, top: &str) -> Result<()> {
         let of_key = |line: &&str| line.split(" = ").next() == Some(key);
         let line = self.tables.lines().find(of_key).with_context(|| format!("no {key} in {}", self.tables))?;
@@ -123,7 +123,7 @@ impl Maint {
         self.write_settings(top)
     }
 
-    /// Installs it and starts both replicas; the first leads. Each begins with the API server of its number.
+    /// Installs maint and starts both replicas on the given API servers. The first becomes the leader.
     pub async fn up(cluster: &Arc<Cluster>, run: &[(&str, u64)], servers: [usize; 2]) -> Result<Self> {
         let mut maint = Self::install(cluster, run).await?;
         maint.start(REPLICAS[0], servers[0])?;
@@ -132,7 +132,8 @@ impl Maint {
         Ok(maint)
     }
 
-    /// A Lease that nobody holds is taken at once; one that the first leader creates only after its whole duration.
+    /// Creates an unheld Lease, which a replica acquires immediately. Without one, the first leader waits for a full
+    /// Lease duration.
     pub async fn offer_lease(&self) -> Result<()> {
         let lease = json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": { "name": "maint" },
             "spec": { "holderIdentity": "", "leaseDurationSeconds": 1, "leaseTransitions": 0 } });
@@ -164,9 +165,9 @@ impl Maint {
     }
 }
 
-/// Replicas by name.
+/// Replica control.
 impl Maint {
-    /// Starts a replica whose kubeconfig names API server `server`. Its log goes on in one file.
+    /// Starts a replica that uses API server `server`. Its log file is appended to.
     pub fn start(&mut self, name: &str, server: usize) -> Result<()> {
         let index = REPLICAS.iter().position(|one| *one == name).context("no such replica")?;
         let kubeconfig = self.kubeconfigs.get(name).context("it has no kubeconfig")?;
@@ -192,7 +193,7 @@ impl Maint {
         Ok(())
     }
 
-    /// SIGTERM, and SIGKILL where that does not end it.
+    /// Sends SIGTERM, then SIGKILL if needed.
     pub fn stop(&mut self, name: &str) {
         if let Some(mut process) = self.replicas.remove(name) {
             process.stop();
@@ -206,16 +207,16 @@ impl Maint {
         }
     }
 
-    /// SIGKILL, and its Lease is as if it had run out: it is dead, so that nobody's time is lost by waiting for that.
+    /// Kills the leader and clears its Lease, to avoid waiting for the expiry. Returns its name and term.
     pub async fn kill_leader(&mut self) -> Result<(String, i64)> {
-        let (leader, term) = self.leader().await?.context("nobody leads")?;
+        let (leader, term) = self.leader().await?.context("no leader")?;
         self.kill(&leader);
         let free = json!({ "spec": { "holderIdentity": null } });
         self.cluster.any_client().await?.merge(LEASE, &free).await?;
         Ok((leader, term))
     }
 
-    /// Freezes it, or lets it go on.
+    /// Freezes or resumes a replica.
     pub fn freeze(&self, name: &str, frozen: bool) {
         if let Some(process) = self.replicas.get(name) {
             process.signal(if frozen { Signal::SIGSTOP } else { Signal::SIGCONT });
@@ -227,7 +228,7 @@ impl Maint {
         self.replicas.get(name).map(Process::id)
     }
 
-    /// Whether it has ended by itself.
+    /// Whether a replica has exited.
     pub fn has_exited(&mut self, name: &str) -> bool {
         self.replicas.get_mut(name).is_none_or(|process| process.exited().is_some())
     }
@@ -242,14 +243,14 @@ impl Maint {
         if name == REPLICAS[0] { REPLICAS[1] } else { REPLICAS[0] }
     }
 
-    /// What both replicas asked of the API since a mark.
+    /// The API requests of both replicas since a mark.
     pub fn log_since(&self, mark: &str) -> Result<Log> {
         let log = self.cluster.audit_since(mark)?;
         let users = REPLICAS.map(Self::user);
         Ok(Log(log.0.into_iter().filter(|entry| users.contains(&entry.user)).collect()))
     }
 
-    /// Who holds the Lease, by name, and with which term.
+    /// The name and term of the Lease holder.
     pub async fn leader(&self) -> Result<Option<(String, i64)>> {
         let Some(lease) = self.cluster.any_client().await?.find(LEASE).await? else { return Ok(None) };
         let holder = lease["spec"]["holderIdentity"].as_str().and_then(|holder| holder.split_once('_'));
@@ -269,14 +270,14 @@ impl Maint {
     }
 }
 
-/// The command line, as a person has it.
+/// The CLI.
 impl Maint {
-    /// A verb, with a kubeconfig that names API server `server`.
+    /// Builds a maint command that uses API server `server`.
     pub fn command(&self, server: usize, args: &[&str]) -> Result<Command> {
         self.command_as(&self.cluster.kubeconfig_path(), server, args)
     }
 
-    /// A verb of somebody whose kubeconfig this is.
+    /// Like `command`, with the given kubeconfig.
     pub fn command_as(&self, kubeconfig: &Path, server: usize, args: &[&str]) -> Result<Command> {
         let mut command = Command::new(self.cluster.maint_binary());
         command.arg("--kubeconfig").arg(kubeconfig).arg("--context").arg(format!("server-{server}"));
@@ -284,37 +285,37 @@ impl Maint {
         Ok(command)
     }
 
-    /// Runs a verb to its end, which must come with this exit code; gives what it printed to stdout and stderr.
+    /// Runs a subcommand, checks its exit code, and returns its stdout and stderr.
     pub async fn cli(&self, server: usize, args: &[&str], code: i32) -> Result<String> {
         self.cli_as(&self.cluster.kubeconfig_path(), server, args, code).await
     }
 
-    /// The same as somebody whose kubeconfig this is.
+    /// Like `cli`, with the given kubeconfig.
     pub async fn cli_as(&self, kubeconfig: &Path, server: usize, args: &[&str], code: i32) -> Result<String> {
         let output = self.cluster.run_in_hub(self.command_as(kubeconfig, server, args)?, SUBCOMMAND).await?;
         let text = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).join("");
         ensure!(
             output.status.code() == Some(code),
-            "maint {args:?} ended with {}, wanted {code}: {text}",
+            "maint {args:?} ended with {}, expected {code}: {text}",
             output.status
         );
         Ok(text)
     }
 
-    /// The name of the only record.
+    /// Waits until exactly one Maintenance exists and returns its name.
     pub async fn only_run(&self) -> Result<String> {
-        wait::until(wait::SHORT, "a record", || async {
+        wait::until(wait::SHORT, "a Maintenance", || async {
             let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
-            ensure!(records.len() == 1, "{} records", records.len());
+            ensure!(records.len() == 1, "expected 1 Maintenance, found {}", records.len());
             Ok(records[0]["metadata"]["name"].as_str().map(String::from))
         })
         .await
     }
 }
 
-/// Records, and what people say in them.
+/// Maintenance objects.
 impl Maint {
-    /// Creates a record; `spec` is put over a manual one.
+    /// Creates a manual Maintenance. `spec` overrides its fields.
     pub async fn create_run(&self, name: &str, node: &str, scope: &str, action: &str, spec: Value) -> Result<()> {
         let mut body = json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": { "name": name },
@@ -327,22 +328,22 @@ impl Maint {
         self.cluster.any_client().await?.create(MAINTENANCES, &body).await.map(drop)
     }
 
-    /// A record as it is now.
+    /// Gets a Maintenance.
     pub async fn get_run(&self, name: &str) -> Result<Value> {
         self.cluster.any_client().await?.get(&format!("{MAINTENANCES}/{name}")).await
     }
 
-    /// Waits until a record is in a phase. One that ended otherwise ends the wait.
+    /// Waits until a run reaches a phase. Fails early if it ends in another.
     pub async fn wait_phase(&self, name: &str, phase: &str, limit: Limit) -> Result<Value> {
         let is_finished =
             |record: &Value| matches!(record["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"));
         let reached = |record: &Value| record["status"]["phase"] == phase;
         let record = self.wait_run(name, phase, limit, |record| reached(record) || is_finished(record)).await?;
-        ensure!(reached(&record), "wanted phase {phase}: {}", describe_run(&record));
+        ensure!(reached(&record), "expected phase {phase}: {}", describe_run(&record));
         Ok(record)
     }
 
-    /// Waits until something is true of a record; what it says at the limit is in the error.
+    /// Waits for a condition on a Maintenance. A timeout error includes its status.
     pub async fn wait_run(
         &self,
         name: &str,
@@ -350,16 +351,16 @@ impl Maint {
         limit: Limit,
         condition: impl Fn(&Value) -> bool,
     ) -> Result<Value> {
-        wait::until(limit, format!("{what} of record {name}"), || async {
+        wait::until(limit, format!("{what} of Maintenance {name}"), || async {
             let record = self.get_run(name).await?;
             if condition(&record) { Ok(Some(record)) } else { Err(anyhow!("{}", describe_run(&record))) }
         })
         .await
     }
 
-    /// Waits until both receivers have the messages of a record, and checks their kinds in order.
+    /// Waits until both receivers have a run's notifications, and checks their kinds and order.
     pub async fn wait_notified(&self, name: &str, kinds: &[&str]) -> Result<()> {
-        wait::until(wait::SHORT, format!("the messages {kinds:?} of {name}"), || async {
+        wait::until(wait::SHORT, format!("the notifications {kinds:?} of {name}"), || async {
             let (json, texts) = (self.webhooks.kinds(name), self.webhooks.texts());
             ensure!(json == kinds && texts.len() >= kinds.len(), "JSON {json:?}, Slack {texts:?}");
             Ok(Some(()))
@@ -368,7 +369,7 @@ impl Maint {
     }
 }
 
-/// Waits until each API server serves the records: each starts their storage for itself.
+/// Waits until each API server serves maint's kinds. Each initializes their storage independently.
 pub async fn wait_served(cluster: &Cluster) -> Result<()> {
     for i in 1..=NODES {
         let server = cluster.client(i).await?;
@@ -382,7 +383,7 @@ pub async fn wait_served(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Phase, message, warnings and timeline of a record, for people.
+/// Formats a run's phase, message, timeline and findings.
 pub fn describe_run(record: &Value) -> String {
     let status = &record["status"];
     let text = |value: &Value| value.as_str().unwrap_or("").to_string();

@@ -1,4 +1,4 @@
-//! The settings of `maint serve` on the test cluster: short times, receivers in the hub.
+//! The configuration of `maint serve` on the test cluster, with short timeouts and receivers in the hub.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,16 +9,16 @@ use anyhow::Result;
 
 use super::webhooks::Webhooks;
 
-/// Seconds for which a Lease must be seen unchanged. The leader must know its Lease to last longer than the 8 s that
-/// a write may take: 11 s are left just before a renewal.
+/// Leader election settings. The remaining Lease time must exceed the 8 s that a write may take. These values leave 11
+/// s just before a renewal.
 const ELECTION: &str = "[election]\nlease_seconds = 15\nrenew_deadline_seconds = 12\nretry_seconds = 1\n";
 
-/// An installation by the manifests looks at the cluster between runs, as every real one does.
+/// An installation from the manifests monitors the cluster between runs, as in production.
 pub const MONITOR: &str = "monitor = { look_seconds = 3 }";
-/// Cases of one run count its requests and messages, and need not wait for a first post-check.
+/// For single-run cases, which count requests and notifications and need no initial post-check.
 pub const NO_MONITOR: &str = "monitor = { post_check = false, sweep_seconds = 0 }";
 
-/// Short times, so that a run is over in half a minute.
+/// Short durations, so that a run takes about 30 s.
 const RUN: [(&str, u64); 9] = [
     ("start_timeout_seconds", 90),
     ("drain_timeout_seconds", 90),
@@ -31,7 +31,7 @@ const RUN: [(&str, u64); 9] = [
     ("settle_for_seconds", 3),
 ];
 
-/// All tables of the settings. Each of `run` replaces a time of the table `[run]`.
+/// All tables of the configuration. `run` overrides keys of the `[run]` table.
 pub fn tables(folder: &Path, webhooks: &Webhooks, run: &[(&str, u64)]) -> Result<String> {
     let mut times: BTreeMap<&str, u64> = RUN.into_iter().collect();
     times.extend(run.iter().copied());

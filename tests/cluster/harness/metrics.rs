@@ -1,4 +1,4 @@
-//! Plays the metrics server: a CRD in its place, and objects for the DNS pods that are kept fresh.
+//! A fake metrics server: a CRD in place of the aggregated API, and regularly updated metrics for the DNS pods.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,10 +11,10 @@ use super::client::Client;
 use super::now;
 
 const PODS: &str = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns";
-/// Where the objects are.
+/// The API path of the pod metrics.
 pub const PODS_PATH: &str = "/apis/metrics.k8s.io/v1beta1/namespaces/kube-system/pods";
 
-/// The CRD that answers where an aggregated API would.
+/// The CRD that replaces the aggregated API.
 pub fn crd() -> Value {
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -28,14 +28,14 @@ pub fn crd() -> Value {
     })
 }
 
-/// The writer and its switch.
+/// Writes pod metrics while enabled.
 #[derive(Clone, Default)]
 pub struct Metrics {
     off: Arc<AtomicBool>,
 }
 
 impl Metrics {
-    /// Off: the objects go away, as when the metrics server has nothing to say.
+    /// Enables or disables metrics. Disabling deletes the objects, as if the metrics server had no data.
     pub fn set(&self, on: bool) {
         self.off.store(!on, Ordering::Relaxed);
     }
@@ -63,7 +63,7 @@ impl Metrics {
         }
         for pod in &pods {
             let name = pod["metadata"]["name"].as_str().unwrap_or("");
-            // The autoscaler drops a sample that is not older than readiness plus this window, so it is short.
+            // Keep the window short. The autoscaler drops a sample taken earlier than readiness plus the window.
             let mut object = json!({
                 "apiVersion": "metrics.k8s.io/v1beta1", "kind": "PodMetrics",
                 "metadata": { "name": name, "namespace": "kube-system", "labels": pod["metadata"]["labels"] },

@@ -1,4 +1,5 @@
-//! Network namespaces of one run: `hub` (etcd, controllers, tests) and one per node, joined by a bridge, closed to the outside.
+//! The network namespaces of one run: `hub` (etcd, controllers, tests) and one per node. A bridge connects them, and
+//! they have no outside access.
 
 use std::fs::File;
 use std::future::Future;
@@ -12,9 +13,9 @@ use nix::sched::{CloneFlags, setns};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-/// How many nodes there are; each is a server too.
+/// The number of nodes. Each also runs an API server.
 pub const NODES: usize = 3;
-/// The address of the hub: etcd and, as their source, the tests.
+/// The hub's address, where etcd listens and test traffic originates.
 pub const HUB: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
 
 /// The address of node and API server `i`, counted from 1.
@@ -28,7 +29,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Makes the namespaces. The prefix keeps runs apart that use the same addresses.
+    /// Creates the namespaces. The prefix separates concurrent runs, which use the same addresses.
     pub fn create(prefix: &str) -> Result<Self> {
         let network = Self { prefix: prefix.to_string() };
         network.namespace("hub")?;
@@ -54,12 +55,12 @@ impl Network {
         format!("{}{short}", self.prefix)
     }
 
-    /// The file to enter it by.
+    /// The path of a namespace's file, for entering it.
     pub fn path(&self, short: &str) -> String {
         path_of(&self.name(short))
     }
 
-    /// Makes the hub answer for every address of a range; the nodes' default route leads there.
+    /// Makes every address of a range local to the hub, which is the nodes' default gateway.
     pub fn route_to_hub(&self, range: &str) -> Result<()> {
         ip(&["-n", &self.name("hub"), "route", "replace", "local", range, "dev", "lo"])
     }
@@ -70,7 +71,7 @@ impl Network {
         ip(&["-n", &name, "link", "set", "lo", "up"])
     }
 
-    /// Deletes all namespaces that start with this prefix; the links go with them.
+    /// Deletes all namespaces with this prefix, and their links.
     pub fn delete_all(prefix: &str) {
         let Ok(entries) = std::fs::read_dir("/run/netns") else { return };
         for entry in entries.flatten() {
@@ -137,7 +138,8 @@ impl Runtime {
         Ok(Self { handle, stop: Some(stop), thread: Some(thread) })
     }
 
-    /// Where to spawn. Never `block_on` it from outside: that future would dial from the caller's namespace.
+    /// The handle for spawning tasks. Do not call `block_on` from outside, or the future dials from the caller's
+    /// namespace.
     pub fn handle(&self) -> &Handle {
         &self.handle
     }

@@ -7,7 +7,7 @@ use super::client::Client;
 use super::net::NODES;
 use super::{metrics, node_name, wait};
 
-/// A pod in here makes its node reboot (see `kubelet/pods.rs`).
+/// A pod in this namespace reboots its node (see `kubelet/pods.rs`).
 pub const ACTIONS_NAMESPACE: &str = "maint-actions";
 /// Namespaces with this label are emptied and deleted between cases.
 pub const CASE_LABEL: &str = "test/case";
@@ -17,7 +17,7 @@ pub const COREDNS_HPA: &str = "/apis/autoscaling/v2/namespaces/kube-system/horiz
 pub const DNS_SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3Dkube-dns";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/// Labels that a kubelet may not give itself, and a pod network as k3s hands it out.
+/// Sets the labels that a kubelet may not set itself, and a pod CIDR as k3s assigns it.
 pub async fn label_nodes(client: &Client) -> Result<()> {
     for i in 1..=NODES {
         let path = format!("/api/v1/nodes/{}", node_name(i));
@@ -27,7 +27,7 @@ pub async fn label_nodes(client: &Client) -> Result<()> {
         });
         let range = format!("10.42.{i}.0/24");
         let body = json!({ "metadata": { "labels": labels }, "spec": { "podCIDR": range, "podCIDRs": [range] } });
-        wait::until(wait::SHORT, format!("node {} to be labelled", node_name(i)), || async {
+        wait::until(wait::SHORT, format!("node {} to be labeled", node_name(i)), || async {
             client.strategic(&path, &body).await.map(Some)
         })
         .await?;
@@ -35,12 +35,12 @@ pub async fn label_nodes(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// CoreDNS as a small cluster has it, and everything it needs.
+/// Creates CoreDNS as in a small cluster, with its dependencies.
 pub async fn create(client: &Client) -> Result<()> {
     create_crd(client, &metrics::crd()).await?;
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": ACTIONS_NAMESPACE } });
     client.ensure("/api/v1/namespaces", &namespace).await?;
-    // Pods wait for it, and its controller is only just starting.
+    // Pods need this account, and its controller has only just started.
     let account = "/api/v1/namespaces/kube-system/serviceaccounts/default";
     wait::until(wait::CONTROLLERS, "service account kube-system/default", || async { client.find(account).await })
         .await?;
@@ -85,7 +85,7 @@ fn coredns() -> Value {
     })
 }
 
-/// A merge patch that undoes what cases do to CoreDNS' Deployment; it changes nothing where nothing was done.
+/// An idempotent merge patch that reverts the changes that cases make to the CoreDNS Deployment.
 pub fn coredns_reset_patch() -> Value {
     let constraints = coredns()["spec"]["template"]["spec"]["topologySpreadConstraints"].take();
     let pod = json!({ "topologySpreadConstraints": constraints, "nodeSelector": null });
@@ -116,10 +116,10 @@ fn autoscaler() -> Value {
     })
 }
 
-/// The nodes of the DNS endpoints that are ready and stay.
+/// The nodes of the DNS endpoints that are ready and not terminating.
 pub async fn ready_dns_nodes(client: &Client) -> Result<Vec<String>> {
     let slices = client.list(DNS_SLICES).await?;
-    // A slice without endpoints says null, not [].
+    // A slice without endpoints has null, not [].
     let endpoints = slices.iter().flat_map(|slice| slice["endpoints"].as_array().cloned().unwrap_or_default());
     let good = endpoints
         .filter(|endpoint| endpoint["conditions"]["ready"] != false && endpoint["conditions"]["terminating"] != true);

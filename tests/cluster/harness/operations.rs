@@ -1,4 +1,4 @@
-//! What a case can do to the cluster and ask of it.
+//! The operations that cases perform on the cluster: clients, fault injection, workloads and waits.
 
 use std::path::PathBuf;
 use std::process::Output;
@@ -19,14 +19,14 @@ use super::proxy::Tunnel;
 use super::wait::{self, Limit};
 use super::{Cluster, node_index, node_name, now_micros};
 
-/// Who talks to the API, and where.
+/// Clients and programs.
 impl Cluster {
     /// A kubeconfig of user `admin` with one context per server, `server-1` (the current one) to `server-3`.
     pub fn kubeconfig_path(&self) -> PathBuf {
         self.pki.kubeconfig("admin")
     }
 
-    /// The same for another user: `nobody` has no rights, `harness` is left out of the audit log.
+    /// The kubeconfig of another user. `nobody` has no permissions, and `harness` is not audited.
     pub fn kubeconfig_of(&self, user: &str) -> PathBuf {
         self.pki.kubeconfig(user)
     }
@@ -36,7 +36,7 @@ impl Cluster {
         let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
         let request = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": { "expirationSeconds": 86400 } });
         let response = self.client(1).await?.create(&path, &request).await?;
-        let token = response["status"]["token"].as_str().context("no token in the answer")?;
+        let token = response["status"]["token"].as_str().context("no token in the response")?;
         self.pki.token_kubeconfig(&format!("{namespace}-{account}"), token)
     }
 
@@ -45,19 +45,19 @@ impl Cluster {
         format!("https://{}:6443", address(i))
     }
 
-    /// The harness's own client at server `i`: not in the audit log.
+    /// The harness's client for server `i`. Its requests are not audited.
     pub async fn client(&self, i: usize) -> Result<Client> {
         self.plane.client(i).await
     }
 
-    /// A client of user `admin` at server `i`: what it does is in the audit log.
+    /// A client of user `admin` for server `i`. Its requests are audited.
     pub async fn admin(&self, i: usize, agent: &str) -> Result<Client> {
         Client::for_context(&self.kubeconfig_path(), Some(&format!("server-{i}")), agent).await
     }
 
-    /// The first server that answers, for cases that take servers down.
+    /// A client for the first ready server, for cases that take servers down.
     pub async fn any_client(&self) -> Result<Client> {
-        wait::until(wait::SERVER_READY, "any API server to answer", || async {
+        wait::until(wait::SERVER_READY, "any API server to respond", || async {
             for i in (1..=NODES).filter(|i| self.plane.is_server_running(*i)) {
                 let client = self.client(i).await?;
                 if client
@@ -83,12 +83,12 @@ impl Cluster {
         self.binaries.built("maint")
     }
 
-    /// Runs a program inside the hub's namespace, from where all API servers can be reached; killed at the limit.
+    /// Runs a program in the hub's namespace, which reaches all API servers. It is killed on timeout.
     pub async fn run_in_hub(&self, command: std::process::Command, limit: Limit) -> Result<Output> {
         let what = format!("{command:?}");
         let mut command = tokio::process::Command::from(command);
         command.kill_on_drop(true).stdin(std::process::Stdio::null());
-        // On one of the hub's own threads, whose namespace the child inherits.
+        // Spawn from a hub thread, so that the child inherits its namespace.
         let running =
             self.hub.handle().spawn(async move { tokio::time::timeout(limit.duration, command.output()).await });
         match running.await? {
@@ -113,7 +113,7 @@ impl Cluster {
         now_micros()
     }
 
-    /// What was asked of the three API servers since the mark.
+    /// The requests to all three API servers since the mark.
     pub fn audit_since(&self, mark: &str) -> Result<Log> {
         Log::read(self.run.path(), mark)
     }
@@ -129,7 +129,7 @@ impl Cluster {
     }
 }
 
-/// What is broken and mended.
+/// Fault injection and recovery.
 impl Cluster {
     /// Breaks the tunnel between API server `i` and a node.
     pub fn cut(&self, i: usize, node: &str, how: Tunnel) -> Result<()> {
@@ -137,7 +137,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Makes the tunnel whole.
+    /// Restores the tunnel between API server `i` and a node.
     pub fn restore_tunnel(&self, i: usize, node: &str) -> Result<()> {
         self.cut(i, node, Tunnel::Pass)
     }
@@ -147,17 +147,17 @@ impl Cluster {
         self.plane.proxy(i).state(j)
     }
 
-    /// How many connections API server `i` has asked for to a node so far.
+    /// The number of connections that API server `i` has requested to a node.
     pub fn connects(&self, i: usize, node: &str) -> Result<u64> {
         Ok(self.plane.proxy(i).connects(node_index(node)?))
     }
 
-    /// Whether a node's API server goes down with it (as on a real machine; the default) or lives on.
+    /// Sets whether a node's API server goes down with it. By default it does, as on a real machine.
     pub fn servers_follow(&self, yes: bool) {
         self.servers_follow.store(yes, Ordering::Relaxed);
     }
 
-    /// The node is gone at once; its pods are frozen.
+    /// Takes the node down immediately. Its pods stop being updated.
     pub async fn power_off(&self, node: &str) -> Result<()> {
         let i = node_index(node)?;
         self.kubelets[i - 1].down();
@@ -167,7 +167,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The node boots: new boot ID, containers started again. Returns before it is Ready.
+    /// Boots the node with a new boot ID and restarts its containers. Returns before it is Ready.
     pub async fn power_on(&self, node: &str) -> Result<()> {
         self.switch_on(node, false)
     }
@@ -186,14 +186,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// Off for so many seconds, then on.
+    /// Powers the node off for `seconds`, then on.
     pub async fn reboot(&self, node: &str, seconds: u64) -> Result<()> {
         self.power_off(node).await?;
         tokio::time::sleep(Duration::from_secs(seconds)).await;
         self.power_on(node).await
     }
 
-    /// What a node's `/healthz` answers.
+    /// Sets the result of a node's `/healthz`.
     pub fn set_kubelet_healthy(&self, node: &str, healthy: bool) -> Result<()> {
         self.kubelets[node_index(node)? - 1].set_healthy(healthy);
         Ok(())
@@ -204,29 +204,29 @@ impl Cluster {
         Ok(self.kubelets[node_index(node)? - 1].boot_id())
     }
 
-    /// Ends API server `i`; `start_apiserver` starts it again.
+    /// Stops API server `i`. `start_apiserver` restarts it.
     pub async fn stop_apiserver(&self, i: usize, how: Stop) -> Result<()> {
         let plane = self.plane.clone();
-        // It may take seconds, and the hub's threads have other work.
+        // This may take seconds and must not block the hub's threads.
         Ok(tokio::task::spawn_blocking(move || plane.stop_server(i, how)).await?)
     }
 
-    /// Starts API server `i`. Returns before it answers.
+    /// Starts API server `i`. Returns before it is ready.
     pub fn start_apiserver(&self, i: usize) -> Result<()> {
         self.plane.start_server(i)
     }
 
-    /// Freezes API server `i`: it takes connections and answers nothing.
+    /// Freezes API server `i`, so that it accepts connections but does not respond.
     pub fn freeze_apiserver(&self, i: usize) {
         self.plane.freeze_server(i, true);
     }
 
-    /// Lets a frozen API server go on.
+    /// Resumes a frozen API server.
     pub fn thaw_apiserver(&self, i: usize) {
         self.plane.freeze_server(i, false);
     }
 
-    /// Whether the process of API server `i` is there, frozen or not.
+    /// Whether the process of API server `i` exists, frozen or not.
     pub fn is_apiserver_running(&self, i: usize) -> bool {
         self.plane.is_server_running(i)
     }
@@ -242,7 +242,7 @@ impl Cluster {
     }
 }
 
-/// What cases build and wait for.
+/// Workloads and waits.
 impl Cluster {
     /// A namespace that is emptied and deleted by the next reset.
     pub async fn namespace(&self, name: &str) -> Result<()> {
@@ -260,7 +260,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// A Deployment of a case; `annotations` steer its pods (see `kubelet/pods.rs`). Waits until all pods are ready.
+    /// Creates a Deployment and waits until it is ready. `annotations` control its pods (see `kubelet/pods.rs`).
     pub async fn deployment(&self, namespace: &str, name: &str, replicas: u32, annotations: &Value) -> Result<()> {
         let client = self.any_client().await?;
         let labels = json!({ "app": name });
@@ -291,11 +291,11 @@ impl Cluster {
         .await
     }
 
-    /// Waits until all servers answer for every kind and are listed.
+    /// Waits until all servers serve every kind and are listed in the EndpointSlice.
     pub async fn wait_servers(&self) -> Result<()> {
         for i in 1..=NODES {
             let client = self.client(i).await?;
-            // Each server starts the storage of a CRD for itself, when it is first asked, and says 429 meanwhile.
+            // Each server initializes a CRD's storage on first use and returns 429 until it is ready.
             for path in longhorn::paths().chain([metrics::PODS_PATH.to_string(), "/api/v1/nodes".to_string()]) {
                 wait::until(wait::SERVER_READY, format!("{path} of API server {i}"), || async {
                     client.get(&path).await.map(Some)

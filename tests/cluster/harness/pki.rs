@@ -1,4 +1,4 @@
-//! Certificates and kubeconfigs of one run: two authorities, one certificate per role.
+//! The certificates and kubeconfigs of one run: two CAs and one certificate per role.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,14 +13,14 @@ use serde_json::json;
 use super::net::{NODES, address};
 use super::{kwok, node_name};
 
-/// The folder with the certificates and the one with the kubeconfigs.
+/// The directories of the certificates and kubeconfigs.
 pub struct Pki {
     pki: PathBuf,
     kubeconfigs: PathBuf,
 }
 
 impl Pki {
-    /// Makes everything below the run folder.
+    /// Creates all files under the run directory.
     pub fn create(run: &Path) -> Result<Self> {
         let pki = Self { pki: run.join("pki"), kubeconfigs: run.join("kc") };
         fs::create_dir_all(&pki.pki)?;
@@ -29,7 +29,7 @@ impl Pki {
         let kubelet_ca = pki.authority("kubelet-ca")?;
         pki.servers(&ca, &kubelet_ca)?;
         pki.clients(&ca)?;
-        // The service accounts' signing pair: the public half is no certificate.
+        // The service account signing keys. The public half is a bare key, not a certificate.
         let pair = KeyPair::generate()?;
         pki.write("sa.key", &pair.serialize_pem())?;
         pki.write("sa.pub", &pair.public_key_pem())?;

@@ -1,4 +1,4 @@
-//! Child processes with their real process id, ended by id only, also when this program dies.
+//! Manages child processes. They are signaled only by process ID and are killed when this program dies.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -17,11 +17,11 @@ use super::wait;
 
 /// What to start.
 pub struct Spec {
-    /// Name of the log file and in messages.
+    /// The name used for the log file and in messages.
     pub name: String,
     /// The file of its network namespace.
     pub namespace: String,
-    /// An own hostname, in an own namespace: on one hostname all API servers would share one identity lease.
+    /// A hostname in a separate UTS namespace. API servers with the same hostname would share one identity Lease.
     pub hostname: Option<String>,
     pub program: PathBuf,
     pub arguments: Vec<String>,
@@ -34,8 +34,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts it. Every step of the chain execs in place, so the id is the program's own; `setsid` keeps Ctrl-C away from
-    /// it, and the parent-death signal ends it even if this program is killed.
+    /// Starts the process. Each wrapper execs in place, so the ID is the program's own. `setsid` shields it from
+    /// Ctrl-C, and the parent-death signal stops it even if this program is killed.
     pub fn spawn(spec: &Spec, run: &RunFolder) -> Result<Self> {
         let path = run.log(&spec.name);
         let log = OpenOptions::new()
@@ -55,24 +55,24 @@ impl Process {
         Ok(Self { name: spec.name.clone(), child })
     }
 
-    /// Its id, which is the program's own.
+    /// The program's process ID.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// How it ended, if it did.
+    /// The exit status, if the process has exited.
     pub fn exited(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
     pub fn signal(&self, signal: Signal) {
-        // A child that was not waited for keeps its id, so this cannot hit a stranger.
+        // A child keeps its ID until it is reaped, so this cannot hit another process.
         if let Ok(id) = i32::try_from(self.child.id()) {
             kill(Pid::from_raw(id), signal).ok();
         }
     }
 
-    /// SIGTERM, up to 5 s, SIGKILL.
+    /// Sends SIGTERM, then SIGKILL after 5 s.
     pub fn stop(&mut self) {
         if self.exited().is_none() {
             self.signal(Signal::SIGTERM);
@@ -80,11 +80,10 @@ impl Process {
         self.finish();
     }
 
-    /// Waits for the end after a signal was sent, and kills when it does not come.
+    /// Waits for the process to exit after a signal, and kills it on timeout.
     pub fn finish(&mut self) {
-        let ended = wait::until_blocking(wait::STOP, format!("the end of {}", self.name), || {
-            self.child.try_wait().ok().flatten()
-        });
+        let ended =
+            wait::until_blocking(wait::STOP, format!("{} to exit", self.name), || self.child.try_wait().ok().flatten());
         if ended.is_err() {
             eprintln!("cluster: {} ignored SIGTERM, killing it", self.name);
             self.kill();
@@ -105,7 +104,7 @@ impl Drop for Process {
     }
 }
 
-/// In words: `exit code 1` or `signal 9`.
+/// Formats an exit status as `exit code 1` or `signal 9`.
 pub fn describe(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
@@ -116,7 +115,7 @@ pub fn describe(status: ExitStatus) -> String {
 
 type SpawnRequest = (Command, mpsc::Sender<std::io::Result<Child>>);
 
-/// The parent-death signal fires when the *thread* that forked ends, so one thread that never ends does all the forking.
+/// The parent-death signal fires when the forking *thread* exits, so one permanent thread does all the forking.
 fn spawn_in_lasting_thread(command: Command) -> Result<Child> {
     static REQUESTS: OnceLock<mpsc::Sender<SpawnRequest>> = OnceLock::new();
     let requests = REQUESTS.get_or_init(|| {
@@ -133,16 +132,17 @@ fn spawn_in_lasting_thread(command: Command) -> Result<Child> {
     Ok(child.recv()??)
 }
 
-/// The start time of a process in clock ticks: with its id it names one process for good. `None` when it has ended, also
-/// when nobody has taken note of that yet.
+/// A process's start time in clock ticks, which identifies it uniquely together with its ID. `None` if it has exited or
+/// is a zombie.
 pub fn start_time(id: u32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
-    // The name in brackets may hold spaces, so count from its end: field 3 of all is the state, 22 the start time.
+    // The name in parentheses may contain spaces, so count from its end. Field 3 is the state and field 22 the start
+    // time.
     let fields: Vec<_> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     if *fields.first()? == "Z" { None } else { fields.get(19)?.parse().ok() }
 }
 
-/// Ends a process of an earlier run, if it is still the same one.
+/// Kills a process of an earlier run, unless its ID was reused.
 pub fn kill_recorded(id: u32, started: u64) {
     if start_time(id) == Some(started)
         && let Ok(id) = i32::try_from(id)

@@ -1,4 +1,5 @@
-//! The tunnels: one HTTP CONNECT proxy per API server behind its egress selector, with a state per node.
+//! Fakes the tunnels with one HTTP CONNECT proxy per API server, behind its egress selector. Each proxy has a state per
+//! node.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -20,20 +21,20 @@ const DIAL: Duration = Duration::from_secs(5);
 /// How long a slow tunnel takes to connect.
 pub const SLOW: Duration = Duration::from_secs(2);
 
-/// What happens between one API server and one node.
+/// The state of the tunnel between one API server and one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tunnel {
-    /// All goes through.
+    /// All traffic passes.
     Pass,
     /// New connections are refused, live ones are dropped.
     Cut,
-    /// New connections are refused, live ones stay: a plain request over one of them still says that all is well.
+    /// New connections are refused but live ones stay, so a plain request still succeeds.
     CutKeepingLive,
-    /// Connections are taken and never answered, live ones are dropped.
+    /// New connections hang, and live ones are dropped.
     Hang,
-    /// New connections come about after [`SLOW`].
+    /// New connections are delayed by [`SLOW`].
     Slow,
-    /// New connections end at the next node's kubelet, whose certificate is the wrong one.
+    /// New connections reach the next node's kubelet, whose certificate does not match.
     Misrouted,
 }
 
@@ -49,7 +50,7 @@ struct Target {
 }
 
 impl Proxy {
-    /// Listens on a unix socket, which spares it TLS; dials from the node's namespace.
+    /// Listens on a Unix socket, which needs no TLS, and dials from the node's namespace.
     pub fn start(runtime: &Runtime, socket: &Path) -> Result<Self> {
         let targets: Arc<[Target]> =
             (0..NODES).map(|_| Target { state: watch::channel(Tunnel::Pass).0, connects: AtomicU64::new(0) }).collect();
@@ -60,7 +61,7 @@ impl Proxy {
             while let Ok((stream, _)) = listener.accept().await {
                 let targets = shared.clone();
                 tokio::spawn(async move {
-                    // An API server that hangs up in the middle is no fault of the proxy.
+                    // Ignore disconnects by the API server.
                     serve(stream, &targets).await.ok();
                 });
             }
@@ -76,7 +77,7 @@ impl Proxy {
         *self.targets[node - 1].state.borrow()
     }
 
-    /// How many CONNECTs for this node came in so far.
+    /// The number of CONNECT requests for this node so far.
     pub fn connects(&self, node: usize) -> u64 {
         self.targets[node - 1].connects.load(Ordering::Relaxed)
     }
@@ -105,7 +106,7 @@ async fn serve(mut client: UnixStream, targets: &[Target]) -> Result<()> {
     match now {
         Tunnel::Cut | Tunnel::CutKeepingLive => return Ok(client.write_all(REFUSED).await?),
         Tunnel::Hang => {
-            // Held until the state changes or the API server gives up, never answered.
+            // Do not respond. Wait until the state changes or the API server gives up.
             tokio::select! {
                 _ = state.wait_for(|state| *state != Tunnel::Hang) => {}
                 _ = client.read_u8() => {}
@@ -122,7 +123,7 @@ async fn serve(mut client: UnixStream, targets: &[Target]) -> Result<()> {
     }
 }
 
-/// Dials the kubelet, and passes on what either side sends.
+/// Dials the kubelet and relays data in both directions.
 async fn join(mut client: UnixStream, destination: SocketAddr) -> Result<()> {
     let Ok(Ok(mut kubelet)) = tokio::time::timeout(DIAL, TcpStream::connect(destination)).await else {
         return Ok(client.write_all(REFUSED).await?);
@@ -133,7 +134,7 @@ async fn join(mut client: UnixStream, destination: SocketAddr) -> Result<()> {
     Ok(())
 }
 
-/// Reads `CONNECT 10.77.0.3:10250 HTTP/1.1` up to the blank line; nothing of the tunnel's content follows before our answer.
+/// Reads `CONNECT 10.77.0.3:10250 HTTP/1.1` up to the blank line. The client sends nothing more before the response.
 async fn read_connect(client: &mut UnixStream) -> Result<Option<SocketAddr>> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

@@ -1,4 +1,4 @@
-//! Puts the cluster back to healthy between cases, and waits until it is.
+//! Restores the cluster to a healthy state between cases.
 
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
@@ -10,11 +10,11 @@ use super::objects::{self, CASE_LABEL};
 use super::proxy::Tunnel;
 use super::{Cluster, admission, node_name, wait};
 
-/// Everything of maint's own that a case may have left in here is deleted.
+/// A reset deletes all objects of this API group.
 const MAINT_GROUP: &str = "/apis/maint.dev/v1alpha1";
 
 impl Cluster {
-    /// Switches everything on, undoes what cases do to objects, and waits for the result.
+    /// Starts everything, reverts the changes of cases, and waits until the cluster is healthy.
     pub async fn reset(&self) -> Result<()> {
         for i in 1..=NODES {
             for node in 1..=NODES {
@@ -52,7 +52,7 @@ impl Cluster {
             if count == 2 && nodes.len() == 2 { Ok(Some(())) } else { bail!("{count} endpoints on {nodes:?}") }
         })
         .await?;
-        wait::until(wait::CONTROLLERS, "the DNS rollout to be over", || async {
+        wait::until(wait::CONTROLLERS, "the DNS rollout to finish", || async {
             let dns = client.get(objects::COREDNS).await?;
             let status = &dns["status"];
             let seen = status["observedGeneration"] == dns["metadata"]["generation"];
@@ -76,7 +76,7 @@ impl Cluster {
     }
 }
 
-/// No cordon, no taint but the controller's own, no annotation of maint or of a case.
+/// Removes the cordon, all taints but the node controller's, and the annotations of maint, kured and cases.
 async fn clean_node(client: &Client, i: usize) -> Result<()> {
     let path = format!("/api/v1/nodes/{}", node_name(i));
     let node = client.get(&path).await?;
@@ -99,7 +99,7 @@ async fn clean_node(client: &Client, i: usize) -> Result<()> {
     client.merge(&path, &json!({ "metadata": { "annotations": removed }, "spec": spec })).await.map(drop)
 }
 
-/// Budgets first, controllers before their pods, so that nothing comes back.
+/// Deletes budgets first and controllers before their pods, so that nothing is recreated.
 async fn empty_namespace(client: &Client, name: &str, immediately: &Value) -> Result<()> {
     let pods = format!("/api/v1/namespaces/{name}/pods");
     for pod in client.list(&pods).await? {
@@ -123,7 +123,7 @@ async fn empty_namespace(client: &Client, name: &str, immediately: &Value) -> Re
     Ok(())
 }
 
-/// What the manifests of `deploy/` made, but for CRDs and namespaces.
+/// Deletes what `deploy/` created, except for CRDs and namespaces.
 async fn remove_installation(client: &Client, immediately: &Value) -> Result<()> {
     empty_namespace(client, "maint", immediately).await?;
     empty_namespace(client, "maint-probe", immediately).await?;
@@ -143,7 +143,7 @@ async fn remove_installation(client: &Client, immediately: &Value) -> Result<()>
 async fn remove_case_objects(client: &Client) -> Result<()> {
     let immediately = json!({ "gracePeriodSeconds": 0, "propagationPolicy": "Background" });
     let of_cases = format!("labelSelector={}", CASE_LABEL.replace('/', "%2F"));
-    // First what could refuse the rest.
+    // Delete webhooks first, because they could deny the other requests.
     client.delete(&format!("{}?{of_cases}", admission::WEBHOOKS), None).await?;
     for namespace in client.list(&format!("/api/v1/namespaces?{of_cases}")).await? {
         let name = namespace["metadata"]["name"].as_str().unwrap_or("");
@@ -163,7 +163,7 @@ async fn remove_case_objects(client: &Client) -> Result<()> {
     }
     remove_installation(client, &immediately).await?;
     client.delete(&format!("/api/v1/namespaces/{}/pods", objects::ACTIONS_NAMESPACE), Some(&immediately)).await?;
-    // A DNS pod that a case has made unready is replaced.
+    // Replace DNS pods that a case made unready.
     for pod in client.list("/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns").await? {
         if !pod["metadata"]["annotations"]["test/ready"].is_null() {
             let name = pod["metadata"]["name"].as_str().unwrap_or("");
@@ -171,7 +171,7 @@ async fn remove_case_objects(client: &Client) -> Result<()> {
         }
     }
     super::kured::remove(client).await?;
-    // Its leader is gone by now, and the next one begins at term 0.
+    // The leader has stopped by now. The next one starts at term 0.
     client.delete("/apis/coordination.k8s.io/v1/namespaces/maint/leases/maint", None).await?;
     for name in ["maint-control", "maint-state"] {
         client.delete(&format!("/api/v1/namespaces/maint/configmaps/{name}"), None).await?;
@@ -183,9 +183,9 @@ async fn remove_case_objects(client: &Client) -> Result<()> {
             resource["verbs"].as_array().is_some_and(|verbs| verbs.iter().any(|verb| verb == "deletecollection"));
         if can_delete && resource["namespaced"] == false {
             let all = format!("{MAINT_GROUP}/{name}");
-            // A server that was just started says 429 when it is first asked for such a kind.
+            // A newly started server returns 429 for the first request for a custom kind.
             let objects = wait::until(wait::SERVER_READY, &all, || async { client.list(&all).await.map(Some) }).await?;
-            // A record in flight has a finalizer, and nobody is left who would take it off.
+            // An unfinished Maintenance has a finalizer, and no leader is left to remove it.
             for object in objects {
                 if !object["metadata"]["finalizers"].is_null() {
                     let path = format!("{MAINT_GROUP}/{name}/{}", object["metadata"]["name"].as_str().unwrap_or(""));

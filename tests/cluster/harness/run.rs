@@ -1,4 +1,4 @@
-//! The scratch folder of one run, and the removal of what runs that died have left.
+//! The scratch directory of one run, and cleanup after crashed runs.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -11,10 +11,10 @@ use anyhow::{Context, Result};
 use super::net::Network;
 use super::process::{kill_recorded, start_time};
 
-/// A unix socket's path may have 107 bytes; the longest name that is put behind the folder has 16.
+/// A Unix socket path is limited to 107 bytes, and the longest name inside the directory has 16.
 const MAX_PATH_BYTES: usize = 88;
 
-/// Everything a run writes is in here. Removed on drop unless it is kept.
+/// The directory for all files of a run. Removed on drop unless `keep` was called.
 pub struct RunFolder {
     path: PathBuf,
     prefix: String,
@@ -22,7 +22,7 @@ pub struct RunFolder {
 }
 
 impl RunFolder {
-    /// Makes a folder named after this process; the same name is the prefix of the run's namespaces.
+    /// Creates a directory named after this process. The name is also the prefix of the run's namespaces.
     pub fn create(target: &Path) -> Result<Self> {
         let base = base(target);
         fs::create_dir_all(&base).with_context(|| format!("cannot create {}", base.display()))?;
@@ -47,19 +47,19 @@ impl RunFolder {
         self.path.join("logs").join(format!("{name}.log"))
     }
 
-    /// Keeps the folder, so that a person can read the logs of a failure.
+    /// Retains the directory, so that the logs of a failure can be read.
     pub fn keep(&self) {
         self.keep.store(true, Ordering::Relaxed);
     }
 
-    /// Removes the folder, or says where it was kept.
+    /// Removes the directory, or prints its path if it is retained.
     pub fn remove(&self) {
         if !self.path.join("owner").exists() {
             return;
         }
         if self.keep.load(Ordering::Relaxed) {
             eprintln!("cluster: logs are kept in {}", self.path.display());
-            // A kept folder has no owner that could be cleaned up after.
+            // Without an owner file, later runs do not clean it up as crashed.
             fs::rename(self.path.join("owner"), self.path.join("owner-was")).ok();
         } else {
             fs::remove_dir_all(&self.path).ok();
@@ -79,7 +79,8 @@ impl Drop for RunFolder {
     }
 }
 
-/// Where the folders of all runs lie: in the build folder, or in the temporary one if that is too deep for sockets.
+/// The parent of all run directories: under the build directory, or under the temporary directory if that path is too
+/// long for sockets.
 pub fn base(target: &Path) -> PathBuf {
     let base = target.join("cluster-run");
     if base.as_os_str().len() + 12 > MAX_PATH_BYTES { std::env::temp_dir().join("maint-cluster-run") } else { base }
@@ -96,7 +97,7 @@ pub fn live_sockets(target: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Whether the process that made the folder still runs; `None` when the folder does not say.
+/// Whether the process that created the directory is running. `None` if there is no valid owner file.
 fn is_owner_running(folder: &Path) -> Option<bool> {
     let (id, started) = numbers(&fs::read_to_string(folder.join("owner")).ok()?)?;
     Some(start_time(id) == Some(started))
@@ -107,7 +108,7 @@ fn numbers(line: &str) -> Option<(u32, u64)> {
     Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
 }
 
-/// Ends what runs whose owner is gone have left: processes by recorded id and start time, namespaces by prefix.
+/// Cleans up after crashed runs: processes by recorded ID and start time, namespaces by prefix.
 fn clean(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else { return };
     for folder in entries.flatten().map(|entry| entry.path()) {
@@ -126,7 +127,7 @@ fn clean(base: &Path) {
                 }
                 fs::remove_dir_all(&folder).ok();
             }
-            // Kept for its logs, or just being made: removed after a day.
+            // The directory is retained for its logs or still being created. Remove it after a day.
             None if is_old(&folder) => drop(fs::remove_dir_all(&folder)),
             None => {}
         }

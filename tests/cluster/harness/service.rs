@@ -1,6 +1,5 @@
-//! The way from a node to maint's Service, as kube-proxy would make it: a listener in each node's namespace that passes
-//! every question on to one of the replicas, from the node's own address. A case can spoil the way of one node, and reads
-//! here what kured was really told.
+//! Fakes maint's Service as kube-proxy would provide it. A listener in each node's namespace forwards queries to a
+//! replica from the node's address. Cases can inject faults per node and inspect the responses that kured received.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,40 +21,40 @@ use super::{Cluster, node_index, node_name, now_micros};
 
 /// The listener's port in each node's namespace.
 const PORT: u16 = 9180;
-/// How long a replica may take to be reached.
+/// The timeout for connecting to a replica.
 const DIAL: Duration = Duration::from_secs(2);
 
-/// What becomes of a node's questions.
+/// How a node's queries are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
-    /// They reach a replica.
+    /// Forwards queries to a replica.
     Forward,
-    /// The answer comes so much later.
+    /// Forwards queries and delays the responses.
     Delay(Duration),
-    /// They are taken, and not answered until the way is another one; then the connection is closed.
+    /// Does not respond, and closes the connection when the route changes.
     Hang,
-    /// They are answered with this status, and reach nobody.
+    /// Responds with this status without forwarding.
     Fail(u16),
-    /// They are answered with a go that nobody granted: only for a lock that kured cannot take.
+    /// Responds with a go that maint never granted. Use only while kured cannot take its lock.
     AlwaysGo,
-    /// A go is kept back until the way is another one; everything else passes.
+    /// Withholds a go until the route changes. Other responses pass.
     WithholdGo,
 }
 
-/// What a node's kured was told.
+/// A response to a node's kured.
 #[derive(Clone, Debug)]
 pub struct KuredResponse {
-    /// When the answer was made, as the audit log writes times.
+    /// When the response was produced, in the audit log's time format.
     pub at: String,
     pub node: String,
-    /// Which replica made it; none where nobody did.
+    /// The replica that produced it, or `None` if it was faked.
     pub replica: Option<usize>,
     pub status: u16,
     pub body: String,
 }
 
 impl KuredResponse {
-    /// Whether kured takes it as leave to reboot.
+    /// Whether kured treats the response as permission to reboot.
     pub fn is_go(&self) -> bool {
         self.status == 200 && self.body.contains("\"result\":[]")
     }
@@ -70,7 +69,7 @@ struct Node {
     next_replica: AtomicUsize,
 }
 
-/// The ways of all nodes; they end on drop.
+/// The listeners of all nodes, which stop on drop.
 pub struct Service {
     nodes: Vec<Arc<Node>>,
     responses: Arc<Mutex<Vec<KuredResponse>>>,
@@ -93,30 +92,30 @@ impl Service {
             });
             let runtime = cluster.nodes[i - 1].handle();
             let listener = runtime.spawn(TcpListener::bind((Ipv4Addr::LOCALHOST, PORT))).await?;
-            let listener = listener.with_context(|| format!("no way to maint on {}", node.name))?;
+            let listener = listener.with_context(|| format!("cannot listen on {}", node.name))?;
             tasks.push(runtime.spawn(accept(listener, Arc::clone(&node))).abort_handle());
             nodes.push(node);
         }
         Ok(Self { nodes, responses: recorded, tasks })
     }
 
-    /// `--prometheus-url` of the processes; the name that is in the manifests has no DNS here.
+    /// The `--prometheus-url` for the processes. The name in the manifests does not resolve here.
     pub fn url() -> String {
         format!("http://127.0.0.1:{PORT}/kured/{{node}}")
     }
 
-    /// Changes a node's way.
+    /// Changes a node's route.
     pub fn set(&self, node: &str, route: Route) -> Result<()> {
         self.nodes[node_index(node)? - 1].route.send_replace(route);
         Ok(())
     }
 
-    /// How many goes are being kept back on a node.
+    /// The number of go responses currently withheld from a node.
     pub fn withheld(&self, node: &str) -> Result<usize> {
         Ok(self.nodes[node_index(node)? - 1].withheld.load(Ordering::Relaxed))
     }
 
-    /// All that was answered so far, in the order in which it was made.
+    /// All responses so far, in the order produced.
     pub fn responses(&self) -> Vec<KuredResponse> {
         self.responses.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -141,7 +140,7 @@ async fn accept(listener: TcpListener, node: Arc<Node>) {
     }
 }
 
-/// One question. An error closes the connection.
+/// Handles one query. An error closes the connection.
 async fn handle(request: Request<Incoming>, node: Arc<Node>) -> Result<Response<Full<Bytes>>> {
     let mut changes = node.route.subscribe();
     let route = *changes.borrow_and_update();
@@ -195,7 +194,7 @@ impl Node {
         self.responses.lock().unwrap_or_else(PoisonError::into_inner).push(recorded);
     }
 
-    /// Asks the replicas in turn until one answers; nobody's answer closes the connection.
+    /// Tries the replicas in turn until one responds.
     async fn forward(&self, parts: http::request::Parts, body: Bytes) -> Result<(usize, u16, Bytes)> {
         let first = self.next_replica.fetch_add(1, Ordering::Relaxed);
         let mut last = anyhow::anyhow!("there is no replica");

@@ -1,4 +1,4 @@
-//! One cluster under all trials of a program, which are run one at a time.
+//! Runs all trials of a program sequentially on one cluster.
 
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
@@ -10,10 +10,10 @@ use super::Cluster;
 /// The cluster, as soon as it is up.
 pub type Shared = Arc<OnceLock<Arc<Cluster>>>;
 
-/// Brings the cluster up where a trial is to be run, runs them, calls `told` once their results are printed, and ends the
-/// cluster; its logs are kept where a trial failed.
+/// Starts the cluster if any trial is selected, runs the trials, calls `after_results`, and shuts the cluster down.
+/// Logs are retained if a trial failed.
 pub fn run(mut arguments: Arguments, cluster: &Shared, trials: Vec<Trial>, after_results: impl FnOnce()) -> ExitCode {
-    // All share one cluster, and most of them break it for a while.
+    // The trials share one cluster, and most of them break it temporarily.
     arguments.test_threads = Some(1);
     // A list or a filter without a match needs no cluster.
     if !arguments.list && trials.iter().any(|trial| !arguments.is_filtered_out(trial)) {

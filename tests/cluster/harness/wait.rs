@@ -1,4 +1,4 @@
-//! The one place where the harness waits: every wait has a limit with a name, and its error says what was waited for.
+//! Polling helpers for the harness. Every wait has a named timeout, and its error says what was awaited.
 
 use std::fmt::Display;
 use std::future::Future;
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 
-/// How long a wait may take, with the name that its error shows.
+/// A timeout with a name for error messages.
 #[derive(Clone, Copy, Debug)]
 pub struct Limit {
     pub name: &'static str,
@@ -19,22 +19,22 @@ impl Limit {
     }
 }
 
-/// A stopped process may still be busy writing; etcd alone takes 2 s.
+/// A stopping process may still be writing. etcd alone takes 2 s.
 pub const STOP: Limit = Limit::seconds("process-stop", 5);
 /// 6.5 s measured with two busy cores.
 pub const SERVER_READY: Limit = Limit::seconds("api-server-ready", 60);
-/// 16.6 s measured: a server that loses the first write race tries again after 10 s.
+/// 16.6 s measured. A server that loses the race for the first write retries after 10 s.
 pub const CONTROL_PLANE: Limit = Limit::seconds("control-plane", 90);
-/// The grace period of 16 s, the check period, and room for a controller-manager that was just started again.
+/// Covers the 16 s grace period, the monitor period and a controller manager restart.
 pub const NODE_STATE: Limit = Limit::seconds("node-state", 75);
-/// Deployments, endpoints, autoscaler: one sync period each, more after a change of the controller-manager's leader.
+/// Covers one sync period each for Deployments, endpoints and the autoscaler, and a controller manager failover.
 pub const CONTROLLERS: Limit = Limit::seconds("controllers", 90);
-/// Nothing but one or two requests.
+/// For one or two requests.
 pub const SHORT: Limit = Limit::seconds("short", 15);
 
 const INTERVAL: Duration = Duration::from_millis(150);
 
-/// Asks again until the probe gives a value. "Not yet" and errors both mean another try; the last one is in the error.
+/// Polls until the probe returns a value. Errors are retried, and the timeout error includes the last result.
 pub async fn until<T, F, Fut>(limit: Limit, what: impl Display, mut probe: F) -> Result<T>
 where
     F: FnMut() -> Fut,
@@ -55,7 +55,7 @@ where
     }
 }
 
-/// Looks again and again for so long: the first error is the answer. For what must not happen.
+/// Polls for the given duration and fails on the first error. Use it to check that something does not happen.
 pub async fn consistently<F, Fut>(duration: Duration, mut probe: F) -> Result<()>
 where
     F: FnMut() -> Fut,
@@ -69,7 +69,7 @@ where
     Ok(())
 }
 
-/// The same as `until` without a runtime, for the ends of processes.
+/// A blocking version of `until`, for waiting on process exits.
 pub fn until_blocking<T>(limit: Limit, what: impl Display, mut probe: impl FnMut() -> Option<T>) -> Result<T> {
     let start = Instant::now();
     loop {
@@ -85,7 +85,7 @@ pub fn until_blocking<T>(limit: Limit, what: impl Display, mut probe: impl FnMut
 
 fn expired(limit: Limit, what: impl Display, last: &str) -> anyhow::Error {
     anyhow!(
-        "limit `{}` of {} s reached while waiting for {what}; last answer: {last}",
+        "limit `{}` of {} s reached while waiting for {what}; last result: {last}",
         limit.name,
         limit.duration.as_secs()
     )

@@ -1,4 +1,4 @@
-//! Receivers of messages in the hub: one that answers as Slack does, and one for JSON. Whatever arrives is kept.
+//! Fake notification receivers in the hub, one for Slack and one for JSON webhooks. They record all messages.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 
 use super::net::HUB;
 
-/// A port in the hub's namespace at which nobody listens.
+/// A closed port in the hub's namespace.
 const DEAD_PORT: u16 = 9;
 
 /// One message.
@@ -28,7 +28,7 @@ pub struct Message {
     pub body: Value,
 }
 
-/// The receivers; they end on drop.
+/// The receivers, which stop on drop.
 pub struct Webhooks {
     port: u16,
     received: Arc<Mutex<Vec<Message>>>,
@@ -36,7 +36,7 @@ pub struct Webhooks {
 }
 
 impl Webhooks {
-    /// Listens at a free port. To be called inside the hub.
+    /// Listens on a free port. Must be called inside the hub.
     pub async fn start() -> Result<Self> {
         let listener = TcpListener::bind((HUB, 0)).await.context("the webhooks cannot listen")?;
         let port = listener.local_addr()?.port();
@@ -45,27 +45,27 @@ impl Webhooks {
         Ok(Self { port, received, task })
     }
 
-    /// The URL that answers as Slack does.
+    /// The URL of the fake Slack receiver.
     pub fn slack_url(&self) -> String {
         format!("http://{HUB}:{}/slack", self.port)
     }
 
-    /// The URL for JSON.
+    /// The URL of the JSON receiver.
     pub fn json_url(&self) -> String {
         format!("http://{HUB}:{}/json", self.port)
     }
 
-    /// A URL at which nobody answers.
+    /// A URL that refuses connections.
     pub fn dead_url() -> String {
         format!("http://{HUB}:{DEAD_PORT}/json")
     }
 
-    /// All that came so far, in order.
+    /// All messages so far, in order.
     pub fn received(&self) -> Vec<Message> {
         self.received.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The kinds of the JSON messages of one record in their order; a message that came twice counts once.
+    /// The kinds of one object's JSON notifications, in order and without duplicates.
     pub fn kinds(&self, record: &str) -> Vec<String> {
         let mut seen = Vec::new();
         let mut kinds = Vec::new();

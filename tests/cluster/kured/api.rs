@@ -1,4 +1,4 @@
-//! The way to the API server, as a pod has it: address from the environment, token and authority from files.
+//! The fake kured's API client. As in a pod, the address comes from the environment, and the token and CA from files.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use maint_sim::fakes::kured::calls::{Call, Reply, USER_AGENT};
 use serde_json::json;
 
-/// client-go pings a connection that is silent for 30 s and gives it up 15 s later.
+/// client-go pings a connection after 30 s of silence and closes it 15 s later.
 const SILENCE: Duration = Duration::from_secs(45);
 
 /// A client of one API server.
@@ -34,12 +34,12 @@ impl Api {
         }))?;
         let mut config = kube::Config::from_custom_kubeconfig(config, &KubeConfigOptions::default()).await?;
         config.proxy_url = None;
-        // Trying again is the reducer's business, and watched by its tests.
+        // Retries belong to the reducer, whose tests cover them.
         config.default_retry = false;
         Ok(Self { client: kube::Client::try_from(config)?, address })
     }
 
-    /// Sends a request and waits for the whole answer.
+    /// Sends a request and waits for the complete response.
     pub async fn send(&self, call: &Call) -> Reply {
         let what =
             |why: String| Reply::Failed(format!("{} \"https://{}{}\": {why}", name(call), self.address, call.path));
@@ -67,7 +67,7 @@ impl Api {
     }
 }
 
-/// The verb as Go's errors write it.
+/// The method as it appears in Go's errors.
 fn name(call: &Call) -> &'static str {
     match call.method {
         "GET" => "Get",

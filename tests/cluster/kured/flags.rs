@@ -9,7 +9,7 @@ use maint_sim::fakes::kured::settings::{AlertFilter, Range, Settings, Version};
 use maint_sim::fakes::kured::window::Window;
 use regex::Regex;
 
-/// As they are written; names and defaults are those of 1.23.0.
+/// The raw flags, with the names and defaults of kured 1.23.0.
 #[derive(clap::Parser, Debug)]
 #[command(name = "kured", disable_help_flag = true, args_override_self = true)]
 struct RawFlags {
@@ -71,26 +71,26 @@ struct RawFlags {
     reboot_sentinel: PathBuf,
     #[arg(long, default_value = "")]
     reboot_sentinel_command: String,
-    /// There is no default here: the real one's would reach for the host's init.
+    /// Required, because the real default would reboot the host.
     #[arg(long)]
     reboot_command: String,
     #[arg(long, default_value = "")]
     metrics_host: String,
     #[arg(long, default_value = "8080")]
     metrics_port: u16,
-    // The double's own.
-    /// Folder with `token` and `ca.crt`; the real one's path is fixed.
+    // Flags that only the fake has.
+    /// The directory with `token` and `ca.crt`. The real kured uses a fixed path.
     #[arg(long, default_value = "/var/run/secrets/kubernetes.io/serviceaccount")]
     credentials: PathBuf,
-    /// The release that is played.
+    /// The kured release to imitate.
     #[arg(long, default_value = "1.23.0")]
     play_version: String,
-    /// By how much the start-up phase is stretched; 1 is the real 30 to 90 s.
+    /// Scales the startup phase. 1 is the real 30 to 90 s.
     #[arg(long, default_value = "1")]
     time_factor: f64,
 }
 
-/// What the process knows of its surroundings.
+/// The parsed flags and environment.
 #[derive(Debug, Clone)]
 pub struct Flags {
     pub settings: Settings,
@@ -104,7 +104,8 @@ pub struct Flags {
 }
 
 impl Flags {
-    /// From a command line and the environment. `KURED_<FLAG>` wins over flags since 1.16.2 and loses before.
+    /// Parses the arguments and the environment. `KURED_<FLAG>` overrides flags since 1.16.2, and flags override it in
+    /// older releases.
     pub fn parse(args: Vec<String>) -> Result<Self> {
         let version = args.iter().find_map(|arg| arg.strip_prefix("--play-version=")).unwrap_or("1.23.0");
         let range = Version::parse(version).and_then(Version::range);
@@ -112,7 +113,7 @@ impl Flags {
         for (name, value) in std::env::vars() {
             let Some(flag) = name.strip_prefix("KURED_") else { continue };
             let flag = flag.to_ascii_lowercase().replace('_', "-");
-            // A flag of many values has no such form in the newer ones.
+            // Newer releases do not read this multi-value flag from the environment.
             if flag != "blocking-pod-selector" || range != Some(Range::Current) {
                 environment.push(format!("--{flag}={value}"));
             }
@@ -126,13 +127,13 @@ impl Flags {
     }
 
     fn of(args: RawFlags) -> Result<Self> {
-        let version = Version::parse(&args.play_version).context("--play-version is no release")?;
+        let version = Version::parse(&args.play_version).context("--play-version is not a valid release")?;
         let regexp = match args.alert_filter_regexp.as_str() {
             "" => None,
             text => Some(Regex::new(text).context("--alert-filter-regexp")?),
         };
         if !(args.time_factor > 0.0 && args.time_factor <= 1.0) {
-            bail!("--time-factor {} is not above 0 and at most 1", args.time_factor);
+            bail!("--time-factor must be above 0 and at most 1, found {}", args.time_factor);
         }
         let alerts = AlertFilter {
             regexp,
@@ -177,7 +178,7 @@ impl Flags {
         })
     }
 
-    /// Whether the sentinel is there; with a command only its end counts, and a command that cannot run is a no.
+    /// Whether the sentinel file exists, or the sentinel command succeeds. A command that cannot run counts as false.
     pub async fn is_required(&self) -> bool {
         if self.sentinel_command.is_empty() {
             return tokio::fs::metadata(&self.sentinel).await.is_ok();
@@ -185,7 +186,7 @@ impl Flags {
         run(&self.sentinel_command).await.is_ok()
     }
 
-    /// Runs the reboot command, in place and not by nsenter.
+    /// Runs the reboot command directly, without nsenter.
     pub async fn reboot(&self) -> Result<(), String> {
         run(&self.reboot_command).await
     }
@@ -201,7 +202,7 @@ async fn run(args: &[String]) -> Result<(), String> {
     }
 }
 
-/// Words without quoting, which no command of the tests needs.
+/// Splits on whitespace. The test commands need no quoting.
 fn split(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_string).collect()
 }
@@ -221,7 +222,7 @@ fn boolean(text: &str) -> Result<bool> {
     }
 }
 
-/// Go's durations: `1h30m`, `1.5s`, `200ms`, and 0 alone.
+/// Parses a Go duration such as `1h30m`, `1.5s`, `200ms` or `0`.
 fn duration(text: &str) -> Result<Duration, String> {
     let wrong = || format!("time: invalid duration {text:?}");
     if text == "0" {

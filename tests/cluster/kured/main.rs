@@ -1,8 +1,7 @@
-//! The fake kured as a program for a real API server, one process per node.
+//! The fake kured as a program for a real API server, with one process per node.
 //!
-//! What it does is decided by the reducer of the simulated cluster (`maint_sim::fakes::kured`); here are its
-//! connections, clock, sentinel and reboot command, and the flags and environment of the real one. It logs to stderr
-//! and may be killed at any time.
+//! The simulator's kured reducer makes all decisions. This program provides its connections, clock, sentinel and reboot
+//! command, and accepts the real kured's flags and environment. It logs to stderr and may be killed at any time.
 
 #![allow(clippy::disallowed_methods, clippy::print_stderr, reason = "a real process needs real time, and logs")]
 
@@ -48,7 +47,7 @@ fn write_log(level: Level, text: &str) {
     eprintln!("{}", log::line(Timestamp::now(), level, text));
 }
 
-/// What the effects are performed with.
+/// The resources needed to perform effects.
 struct Environment {
     flags: Flags,
     api: Api,
@@ -75,7 +74,7 @@ async fn run_as_kured(flags: Flags) -> Result<ExitCode> {
                 effect => drop(events.spawn(perform(Arc::clone(&environment), effect))),
             }
         }
-        // Without anything under way it waits for ever, as the real one does.
+        // With nothing in progress, wait forever like the real kured.
         let event = match events.join_next().await {
             Some(event) => event?,
             None => std::future::pending().await,
@@ -84,7 +83,7 @@ async fn run_as_kured(flags: Flags) -> Result<ExitCode> {
     }
 }
 
-/// No two processes have the same first ticks.
+/// A per-process seed, so that the first ticks differ.
 fn seed() -> u64 {
     let nanoseconds = Timestamp::now().as_nanosecond().unsigned_abs();
     u64::try_from(nanoseconds & u128::from(u64::MAX)).unwrap_or_default() ^ (u64::from(std::process::id()) << 40)

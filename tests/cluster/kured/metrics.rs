@@ -1,4 +1,4 @@
-//! `/metrics` with the one metric that kured has.
+//! Serves `/metrics` with kured's only metric.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use tokio::net::TcpListener;
 
 use super::flags::Flags;
 
-/// Between two looks at the sentinel.
+/// The interval between sentinel checks.
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// Takes the port; an empty host is every address.
+/// Binds the port. An empty host means all addresses.
 pub async fn listen(host: &str, port: u16) -> Result<TcpListener> {
     let host = if host.is_empty() { "0.0.0.0" } else { host };
     TcpListener::bind((host, port)).await.with_context(|| format!("listen tcp {host}:{port}"))
 }
 
-/// Serves for ever.
+/// Serves forever.
 pub async fn serve(listener: TcpListener, flags: Flags) {
     let required = Arc::new(AtomicBool::new(false));
     let (node, seen) = (flags.node_id.clone(), Arc::clone(&required));

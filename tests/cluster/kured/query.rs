@@ -1,7 +1,7 @@
-//! The question, byte for byte as kured's Prometheus client sends it, over one connection that is kept.
+//! Sends kured's query exactly as its Prometheus client does, over one persistent connection.
 //!
-//! It has no time limit but that of the dial. A compressed answer is offered, as the real one does, and not played:
-//! its body is then no JSON, and kured blocked.
+//! Only the dial has a timeout. Like the real client, this one offers gzip, but it does not decompress. A compressed
+//! response is therefore invalid JSON and blocks kured.
 
 use std::time::Duration;
 
@@ -15,18 +15,18 @@ use jiff::Timestamp;
 use maint_sim::fakes::kured::response::{ClientAction, QueryResponse, client_action};
 use tokio::net::TcpStream;
 
-/// Go's limit of a dial.
+/// Go's dial timeout.
 const DIAL: Duration = Duration::from_secs(30);
-/// Go follows so many redirects.
+/// Go's redirect limit.
 const REDIRECTS: usize = 10;
 
-/// Asks at one URL.
+/// A client for one Prometheus URL.
 pub struct PrometheusClient {
     url: String,
     connection: Option<(String, SendRequest<Full<Bytes>>)>,
 }
 
-/// Where a request goes: `host:port` and path.
+/// Splits a URL into `host:port` and path.
 fn target(url: &str) -> Option<(String, String)> {
     let rest = url.strip_prefix("http://")?;
     let (authority, path) = rest.split_once('/').map_or((rest, String::new()), |(a, p)| (a, p.to_string()));
@@ -40,7 +40,7 @@ impl PrometheusClient {
         Self { url: format!("{}/api/v1/query", url.trim_end_matches('/')), connection: None }
     }
 
-    /// Asks once, and once more by GET or where a redirect leads; waits as long as it takes.
+    /// Sends the query, falling back to GET and following redirects. Waits without a timeout.
     pub async fn query(&mut self) -> QueryResponse {
         let now = Timestamp::now();
         #[expect(clippy::cast_precision_loss, reason = "Go's client loses it in the same way")]
@@ -83,7 +83,7 @@ impl PrometheusClient {
         Ok((status, location, String::from_utf8_lossy(&bytes).into_owned()))
     }
 
-    /// The kept connection, unless it leads elsewhere or the other end has closed it.
+    /// Reuses the open connection, unless it is to another host or the peer has closed it.
     async fn sender(&mut self, authority: &str) -> Result<SendRequest<Full<Bytes>>, QueryResponse> {
         if let Some((connected_to, mut sender)) = self.connection.take()
             && connected_to == authority

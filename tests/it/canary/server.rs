@@ -1,4 +1,5 @@
-//! A DNS server on loopback whose answers can be spoilt. Its bytes are made by hand (RFC 1035), not by maint's library.
+//! A DNS server on loopback that can corrupt its responses. It builds messages by hand (RFC 1035), independently of
+//! maint's DNS library.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,15 +7,15 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, UdpSocket};
 
-/// From the right answer to what is sent.
+/// Maps the correct response to the messages that are sent.
 pub type Reply = fn(Vec<u8>) -> Vec<Vec<u8>>;
 pub const RIGHT: Reply = |answer| vec![answer];
 pub const SERVFAIL: Reply = |answer| vec![flipped(answer, 3, 2)];
 
-/// The only question that it knows: type A, class IN.
+/// The only known question: type A, class IN.
 const KNOWN: &[u8] = b"\x0akubernetes\x07default\x03svc\x07cluster\x05local\0\0\x01\0\x01";
 
-/// The same message with these bits of one byte turned.
+/// Flips these bits in one byte of the message.
 pub fn flipped(mut message: Vec<u8>, byte: usize, bits: u8) -> Vec<u8> {
     message[byte] ^= bits;
     message
@@ -36,7 +37,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// At a port that is free for both protocols.
+    /// Binds a port that is free for both protocols.
     pub async fn bind() -> io::Result<Self> {
         for _ in 0..20 {
             let tcp = TcpListener::bind("127.0.0.1:0").await?;
@@ -48,7 +49,7 @@ impl Server {
         Err(io::ErrorKind::AddrInUse.into())
     }
 
-    /// Answers for as long as a client is at work.
+    /// Serves until `client` completes.
     pub async fn serve<T>(&self, udp: Reply, tcp: Reply, client: impl Future<Output = T>) -> io::Result<T> {
         tokio::select! {
             done = client => Ok(done),

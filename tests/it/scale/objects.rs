@@ -1,5 +1,5 @@
-//! The shipped dump, grown: its three servers, and workers and volumes that are copies of its objects, made as large as
-//! an API server sends them (field managers, a node's images). They are written when they are asked for.
+//! Scales up the shipped dump with workers and volumes that are copies of its objects. The copies have realistic sizes
+//! (managed fields, node images) and are serialized on demand.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +8,9 @@ use serde_json::{Map, Value, json};
 use crate::support::DUMP;
 use crate::tidy::{files, read_text};
 
-/// Volumes for each node; each has three replicas, an engine and two attachments.
+/// Volumes per node. Each has three replicas, an engine and two attachments.
 pub const VOLUMES_PER_NODE: usize = 4;
-/// Pods of a worker beside kured's.
+/// Pods per worker, not counting kured's.
 const PODS_PER_NODE: usize = 9;
 /// The volume and the instance manager that are copied.
 const VOLUME: &str = "pvc-1c7f6f0e-4a35-4a0f-b8de-3a1d5b1f0a01";
@@ -21,10 +21,10 @@ pub fn worker(number: usize) -> String {
     format!("node-{number:05}")
 }
 
-/// So many copies of one object.
+/// A number of copies of one object.
 struct Series {
     model: Value,
-    /// Its JSON, cut at each `§`; the letter behind one says what stands there, see [`Cluster::write`].
+    /// Its JSON, split at each `§`. The next character names a placeholder (see [`Cluster::write`]).
     pieces: Vec<String>,
     count: usize,
 }
@@ -121,7 +121,8 @@ impl Cluster {
         }
     }
 
-    /// `t` is now, `i` the copy's number, `n` to `p` its node and the next two, a digit one of that node's volumes.
+    /// Placeholders: `t` is the current time, `i` the copy's number, `n` to `p` its node and the next two, and a digit
+    /// one of that node's volumes.
     fn write(&self, text: &mut String, series: &Series, number: usize, now: &str) {
         text.push_str(&series.pieces[0]);
         for piece in &series.pieces[1..] {
@@ -136,7 +137,7 @@ impl Cluster {
     }
 }
 
-/// What a server has, made that of a worker.
+/// Converts a server's object into a worker's.
 fn into_worker_object(mut object: Value) -> Value {
     if object["kind"] == "InstanceManager" {
         let instances = |ends: &[&str]| -> Value {
@@ -148,7 +149,7 @@ fn into_worker_object(mut object: Value) -> Value {
     } else if object["kind"] == "Node" && object["apiVersion"] == "v1" {
         object["metadata"]["labels"].as_object_mut().expect("labels").retain(|key, _| !key.starts_with("node-role"));
         object["status"]["conditions"].as_array_mut().expect("a list").retain(|one| one["type"] != "EtcdIsVoter");
-        // As many as a kubelet reports at most.
+        // The maximum that a kubelet reports.
         let image = |n: u32| {
             let name = format!("images.example/shop/service-{n}");
             json!({"names": [format!("{name}@sha256:{n:064}"), format!("{name}:v1.2.3")], "sizeBytes": 123_456_789})

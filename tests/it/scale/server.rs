@@ -1,4 +1,4 @@
-//! Three API servers on loopback, with TLS: lists in pages, `/readyz`, and kubelets that answer every probe.
+//! Three fake API servers on loopback with TLS. They serve paginated lists, `/readyz`, and successful kubelet probes.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -24,9 +24,9 @@ const ADDRESSES: [&str; 3] = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 /// What the servers share.
 pub struct Servers {
     pub cluster: Cluster,
-    /// Whether Longhorn's kinds and its attachments are there.
+    /// Whether Longhorn's kinds and volume attachments exist.
     pub storage: bool,
-    /// Bytes of all answers, and when the last one was made.
+    /// The total size of all responses, and the time of the last one.
     pub sent: Mutex<(usize, Instant)>,
 }
 
@@ -84,7 +84,7 @@ impl Servers {
         let is_ok = ["/version", "/readyz", "/healthz"].iter().any(|end| uri.path().ends_with(end));
         let (head, body) = match if is_ok { Some("ok".to_owned()) } else { self.list(uri) } {
             Some(body) => (Response::builder().header("audit-id", "1"), body),
-            // A kind that is not installed, and a kubelet that was reached, say the same.
+            // A missing kind and a reachable kubelet produce the same response.
             None => {
                 (Response::builder().status(404).header("content-type", "text/plain"), "404 page not found\n".into())
             }
@@ -108,7 +108,7 @@ impl Servers {
         let value = |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key));
         let number = |key: &str| value(key).and_then(|text| text.parse().ok());
         let selection = Selection {
-            // Without storage what is left of these kinds is the budget of DNS.
+            // Without storage, only the DNS budget remains of these kinds.
             namespace: if of_storage && !self.storage { Some("kube-system") } else { namespace },
             label: value("labelSelector="),
             node: value("fieldSelector=spec.nodeName="),

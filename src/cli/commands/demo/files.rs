@@ -1,4 +1,4 @@
-//! What somebody needs who looks at the demo's cluster from another terminal.
+//! The files needed to access the demo cluster from another terminal.
 
 use std::path::{Path, PathBuf};
 
@@ -7,19 +7,21 @@ use maint_core::config::Settings;
 use maint_sim::demo::listeners::Listeners;
 use tempfile::TempDir;
 
-/// A folder that is gone with this value: a kubeconfig, the certificate it names, and the service's configuration.
+/// A temporary directory with a kubeconfig, its CA certificate and the service's configuration. It is deleted on drop.
 pub struct Files {
     folder: TempDir,
 }
 
 impl Files {
-    /// Writes them.
+    /// Writes the files.
     ///
     /// # Errors
-    /// If there is no place for them.
+    /// If they cannot be written.
     pub fn write(listener: &Listeners, settings: &Settings) -> anyhow::Result<Self> {
-        let folder =
-            tempfile::Builder::new().prefix("maint-demo-").tempdir().context("no folder for the kubeconfig")?;
+        let folder = tempfile::Builder::new()
+            .prefix("maint-demo-")
+            .tempdir()
+            .context("cannot create a directory for the kubeconfig")?;
         let files = Self { folder };
         let authority = files.path("ca.crt");
         write_file(&authority, listener.authority())?;
@@ -28,12 +30,12 @@ impl Files {
         Ok(files)
     }
 
-    /// The kubeconfig.
+    /// The path of the kubeconfig.
     pub fn kubeconfig(&self) -> PathBuf {
         self.path("kubeconfig")
     }
 
-    /// The configuration of the service: its windows, its limits.
+    /// The path of the service's configuration file.
     pub fn config(&self) -> PathBuf {
         self.path("maint.toml")
     }
@@ -44,5 +46,5 @@ impl Files {
 }
 
 fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {
-    std::fs::write(path, text).with_context(|| format!("{} cannot be written", path.display()))
+    std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }

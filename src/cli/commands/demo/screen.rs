@@ -1,4 +1,4 @@
-//! The night on a terminal or in a file: a line for what happened, and on a terminal a last one for where it is.
+//! Prints the demo: one line per event and, on a terminal, a status line that updates in place.
 
 use std::fmt::Write as _;
 use std::io;
@@ -14,37 +14,37 @@ use crate::cli::interrupt::Interrupts;
 use crate::cli::output::Style;
 use crate::cli::{Common, Output, terminal};
 
-/// Columns of the text; most terminals have as many.
+/// The text width, which fits most terminals.
 const COLUMNS: usize = 110;
-/// Columns before a sentence: time and who says it.
+/// The width of the time and source columns.
 const MARGIN: usize = 20;
 
-/// Where the night is told.
+/// The demo's output.
 pub struct Screen {
     style: Style,
-    /// Whether stdout is kept for a document.
+    /// Whether to write to stderr, because stdout is reserved for the JSON document.
     to_stderr: bool,
     live: terminal::Screen,
-    /// Whether the cluster stays open when the story is over.
+    /// Whether the cluster keeps running after the scenario ends.
     keep_serving: bool,
 }
 
 impl Screen {
-    /// The screen of this process.
+    /// Creates a screen on this process's stdout and stderr.
     pub fn new(common: &Common) -> Self {
         let live = terminal::Screen::new();
         Self { style: common.style(), to_stderr: common.output == Output::Json, live, keep_serving: false }
     }
 
-    /// What somebody should know before it begins.
+    /// Prints the introduction.
     ///
     /// # Errors
-    /// If nobody reads it.
+    /// If the output is closed.
     pub fn print_intro(&mut self, scenario: &DemoScenario, start: Timestamp) -> io::Result<()> {
         let mut text = format!("{}: {}\n", scenario.name, scenario.summary);
         let about = format!(
-            "{} Everything is in the memory of this process; nothing outside of it is asked or changed. Waits are shorter \
-             than maint's defaults. It is {} UTC.",
+            "{} The cluster is simulated in memory; nothing outside this process is contacted or changed. Waits \
+             are shorter than maint's defaults. The simulated time is {} UTC.",
             scenario.introduction,
             start.strftime("%a %Y-%m-%d %H:%M")
         );
@@ -55,15 +55,16 @@ impl Screen {
         self.write(&text)
     }
 
-    /// Says how to come in from another terminal. The files are given back.
+    /// Prints how to connect from another terminal, and returns `files`.
     ///
     /// # Errors
-    /// If nobody reads it.
+    /// If the output is closed.
     pub fn print_access(&mut self, files: Files) -> io::Result<Files> {
         self.keep_serving = true;
         let text = format!(
-            "Look at it from another terminal; until the story is over its clock is behind this machine's:\n  export \
-             KUBECONFIG={} MAINT_CONFIG={}\n  maint status; maint matrix; kubectl get nodes,maintenances\n\n",
+            "To inspect the cluster, run this in another terminal. Its clock is behind real time until the \
+             scenario ends.\n  export KUBECONFIG={} MAINT_CONFIG={}\n  maint status; maint matrix; kubectl get \
+             nodes,maintenances\n\n",
             files.kubeconfig().display(),
             files.config().display()
         );
@@ -71,10 +72,10 @@ impl Screen {
         Ok(files)
     }
 
-    /// Takes the live line away.
+    /// Erases the status line.
     ///
     /// # Errors
-    /// If stderr is gone.
+    /// If stderr is closed.
     pub fn clear(&mut self) -> io::Result<()> {
         self.live.clear()
     }
@@ -100,19 +101,22 @@ impl DemoOutput for Screen {
         if !self.keep_serving {
             return Ok(());
         }
-        let how =
-            if outcome.differences.is_empty() { "The story is over." } else { "The story did not end as it must." };
+        let how = if outcome.differences.is_empty() {
+            "The scenario has finished."
+        } else {
+            "The scenario did not end as expected."
+        };
         let mut interrupts = Interrupts::listen()?;
         self.write(&format!(
-            "\n{how} The cluster stays, its clock is this machine's now, and the service runs on. Try:\n  maint report; maint \
-             check n2; maint reboot n2 --action pod\nCtrl-C ends it.\n"
+            "\n{how} The cluster and the service keep running in real time. Try:\n  maint report; maint check \
+             n2; maint reboot n2 --action pod\nPress Ctrl-C to stop.\n"
         ))?;
         interrupts.next().await;
         Ok(())
     }
 }
 
-/// `02:06:01  maint n1   Cordoning: ...`, the rest of a long sentence below its beginning.
+/// Formats a line as `02:06:01  maint n1   Cordoning: ...` and indents its continuation lines.
 fn format_line(line: &Line, style: Style) -> String {
     let who = match line.source {
         LineSource::Narrator => String::new(),
@@ -135,7 +139,7 @@ fn format_line(line: &Line, style: Style) -> String {
     text
 }
 
-/// How a line is coloured.
+/// The status that determines a line's color.
 fn status(line: &Line) -> Option<Status> {
     match line.source {
         LineSource::Narrator => Some(Status::NotApplicable),
@@ -151,7 +155,7 @@ fn status(line: &Line) -> Option<Status> {
     }
 }
 
-/// A sentence in lines of at most so many columns, unless a word is longer.
+/// Wraps text at `columns`. Longer words are not split.
 fn wrapped(text: &str, columns: usize) -> Vec<String> {
     let options = textwrap::Options::new(columns).break_words(false).word_splitter(WordSplitter::NoHyphenation);
     textwrap::wrap(text.trim_start_matches(' '), options).into_iter().map(String::from).collect()

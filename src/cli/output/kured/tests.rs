@@ -1,4 +1,4 @@
-//! What is told of kured at each step of a run by it.
+//! Tests of the kured output at each step of a run with action `kured`.
 
 use maint_core::api::Time;
 use maint_core::api::record::{FindingRecord, Intent, Sentinel, WithdrawnGrant};
@@ -12,7 +12,7 @@ fn text(time: &str) -> Time {
     format!("2026-11-30T{time}Z").as_str().into()
 }
 
-/// A run by kured in this phase since 01:20:00; kured looks every minute.
+/// A run with action `kured` that entered this phase at 01:20:00. kured's period is one minute.
 fn by_kured(phase: &str, with: impl FnOnce(&mut MaintenanceStatus, &mut KuredRecord)) -> Maintenance {
     let mut run = record(phase, |status| {
         let mut kured = KuredRecord { ask_epoch: 1, period_seconds: 60, ..KuredRecord::default() };
@@ -30,7 +30,7 @@ fn granted(status: &mut MaintenanceStatus, _: &mut KuredRecord) {
 
 fn closing(taken: bool, used: bool) -> impl FnOnce(&mut MaintenanceStatus, &mut KuredRecord) {
     move |status, kured| {
-        status.message = "closes what kured was granted".into();
+        status.message = "closing kured's grant".into();
         let taken_at = taken.then(|| text("01:21:40"));
         kured.closing = Some(WithdrawnGrant { taken_at, epoch: 2, pod: "p/0".into(), used });
     }
@@ -56,17 +56,21 @@ fn live_line_shows_the_kured_wait_and_its_limit() {
     let follow = Follow::from_start(at("01:00:00"));
     let mut unknown = by_kured("Acting", |_, kured| kured.period_seconds = 0);
     let rows = vec![
-        ("its question", by_kured("Acting", |_, _| {}), "Acting: waits for kured's question (00:00:15 at most)"),
-        ("a period that is not known yet", unknown.clone(), "Acting: waits for kured's question"),
-        ("with a sentinel", by_kured("Acting", sentinel), "Acting: waits for kured's question (00:00:55 at most)"),
-        ("a grant", by_kured("Acting", granted), "Acting: granted, kured acts at its next look (00:01:15 at most)"),
-        ("a gate", by_kured("Acting", blocked), "Acting: waits for attachments (VolumeAttachmentStale): one is stale"),
-        ("taken back", by_kured("BackingOut", closing(true, false)), "BackingOut: closes what kured was granted"),
-        ("for another grant", by_kured("Acting", closing(false, true)), "Acting: closes what kured was granted"),
+        ("its query", by_kured("Acting", |_, _| {}), "Acting: waiting for kured's query (00:00:15 at most)"),
+        ("a period that is not known yet", unknown.clone(), "Acting: waiting for kured's query"),
+        ("with a sentinel", by_kured("Acting", sentinel), "Acting: waiting for kured's query (00:00:55 at most)"),
+        ("a grant", by_kured("Acting", granted), "Acting: granted, kured reboots at its next check (00:01:15 at most)"),
+        (
+            "a gate",
+            by_kured("Acting", blocked),
+            "Acting: waiting for attachments (VolumeAttachmentStale): one is stale",
+        ),
+        ("withdrawn", by_kured("BackingOut", closing(true, false)), "BackingOut: closing kured's grant"),
+        ("for another grant", by_kured("Acting", closing(false, true)), "Acting: closing kured's grant"),
         (
             "its lock",
             by_kured("Returning", |_, kured| kured.seen_lock = Some(text("01:21:20").to_string())),
-            "Returning: kured has its lock: it drains what is left and reboots",
+            "Returning: kured holds its lock and is draining and rebooting the node",
         ),
         ("draining", by_kured("Draining", |_, _| {}), "Draining"),
     ];
@@ -75,10 +79,10 @@ fn live_line_shows_the_kured_wait_and_its_limit() {
     }
     assert_eq!(
         follow.live(&by_kured("Acting", granted), at("01:22:30")),
-        "+00:22:30 Acting: granted, kured acts at its next look (00:00:30 overdue)"
+        "+00:22:30 Acting: granted, kured reboots at its next check (00:00:30 overdue)"
     );
     unknown.spec.action = "pod".into();
-    assert_eq!(follow.live(&unknown, at("01:20:45")), "+00:20:45 Acting", "another action waits for no kured");
+    assert_eq!(follow.live(&unknown, at("01:20:45")), "+00:20:45 Acting", "other actions do not wait for kured");
 }
 
 #[test]
@@ -86,14 +90,14 @@ fn each_wait_is_printed_once() {
     let mut follow = Follow::from_start(at("01:00:00"));
     let steps = vec![
         (by_kured("Draining", |_, _| {}), vec![]),
-        (by_kured("Acting", |_, _| {}), vec!["+00:20:45 Acting: waits for kured's question (00:00:15 at most)"]),
+        (by_kured("Acting", |_, _| {}), vec!["+00:20:45 Acting: waiting for kured's query (00:00:15 at most)"]),
         (by_kured("Acting", |_, _| {}), vec![]),
         (
             by_kured("Acting", granted),
-            vec!["+00:20:45 Acting: granted, kured acts at its next look (00:01:15 at most)"],
+            vec!["+00:20:45 Acting: granted, kured reboots at its next check (00:01:15 at most)"],
         ),
         (by_kured("Acting", granted), vec![]),
-        (by_kured("BackingOut", closing(true, false)), vec!["+00:20:45 BackingOut: closes what kured was granted"]),
+        (by_kured("BackingOut", closing(true, false)), vec!["+00:20:45 BackingOut: closing kured's grant"]),
         (by_kured("BackingOut", closing(true, false)), vec![]),
     ];
     for (index, (run, expected)) in steps.into_iter().enumerate() {
@@ -101,7 +105,7 @@ fn each_wait_is_printed_once() {
     }
 }
 
-/// The section of a story, and what it needs.
+/// The `kured` section of the run's details, and the section with the operator's next steps.
 fn sections(run: &Maintenance) -> (String, String) {
     let story = details(run, Style::PLAIN, at("01:22:00"));
     let part = |title: &str| {
@@ -120,32 +124,32 @@ fn details_show_query_grant_lock_and_next_step() {
         (
             "granted",
             queried,
-            "  asked    2026-11-30T01:20:58Z, answered `no: granted to nobody yet`
-  looks    every 60 s
-  grant    since 2026-11-30T01:21:00Z for boot b1, valid until 2026-11-30T01:21:30Z
-  awaited  granted, kured acts at its next look (00:00:00 at most)",
+            "  query   2026-11-30T01:20:58Z, response `no: granted to nobody yet`
+  period  1m
+  grant   since 2026-11-30T01:21:00Z for boot b1, valid until 2026-11-30T01:21:30Z
+  next    granted, kured reboots at its next check (00:00:00 at most)",
         ),
         (
             "committed",
             by_kured("Returning", |_, kured| (kured.seen_lock, kured.grants) = (Some(text("01:21:20").to_string()), 1)),
-            "  looks    every 60 s
-  grant    used once
-  lock     taken by kured at 2026-11-30T01:21:20Z
-  awaited  kured has its lock: it drains what is left and reboots",
+            "  period  1m
+  grant   used once
+  lock    taken by kured at 2026-11-30T01:21:20Z
+  next    kured holds its lock and is draining and rebooting the node",
         ),
         (
-            "taken back",
+            "withdrawn",
             by_kured("BackingOut", closing(false, false)),
-            "  looks    every 60 s
-  grant    taken back, and not known to be over
-  lock     not ours yet
-  awaited  closes what kured was granted",
+            "  period  1m
+  grant   withdrawn, but kured may still act on it
+  lock    not held by maint yet
+  next    closing kured's grant",
         ),
         (
             "a sentinel",
             by_kured("Failed", sentinel),
-            "  looks     every 60 s
-  sentinel  /var/run/reboot-required, put on the node at 2026-11-30T01:20:40Z; being taken away",
+            "  period    1m
+  sentinel  /var/run/reboot-required, created at 2026-11-30T01:20:40Z; being removed",
         ),
     ];
     for (row, run, expected) in rows {
@@ -154,10 +158,10 @@ fn details_show_query_grant_lock_and_next_step() {
     let (kured, needs) = sections(&by_kured("Failed", closing(true, false)));
     assert_eq!(
         kured,
-        "  looks    every 60 s
-  grant    taken back, and not known to be over
-  lock     ours since 2026-11-30T01:21:40Z, for 00:00:20
-  awaited  one of: kured on worker2 asks again and hears no; its pod is another one; the node boots. Then the lock is given back"
+        "  period  1m
+  grant   withdrawn, but kured may still act on it
+  lock    held by maint since 2026-11-30T01:21:40Z, for 00:00:20
+  next    maint releases the lock once kured on worker2 queries again and is refused, its pod is replaced, or the node reboots"
     );
     assert!(needs.starts_with("  maint lock show  kured's lock stays ours until kured has asked again"), "{needs}");
 }
@@ -171,7 +175,10 @@ fn lock_is_shown_as_released_only_after_the_finalizer_is_removed() {
         sections(&run).0
     };
     let mine = || Some(vec!["maint.dev/put-back".to_owned()]);
-    assert!(held("Draining", mine()).contains("ours since 2026-11-30T01:20:10Z"));
-    assert!(held("Succeeded", mine()).contains("ours since 2026-11-30T01:20:10Z"), "not let go yet");
-    assert!(held("Succeeded", None).contains("was ours from 2026-11-30T01:20:10Z, given back"));
+    assert!(held("Draining", mine()).contains("held by maint since 2026-11-30T01:20:10Z"));
+    assert!(
+        held("Succeeded", mine()).contains("held by maint since 2026-11-30T01:20:10Z"),
+        "the finalizer is still present"
+    );
+    assert!(held("Succeeded", None).contains("held by maint from 2026-11-30T01:20:10Z, released"));
 }

@@ -119,7 +119,7 @@ fn verdict_is_the_worst_result() {
     let away = Readiness::Unreachable { detail: "refused".to_owned() };
     let not_ready = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
     let rows = [
-        ("whole", one(Readiness::Ready), healthy(), MatrixVerdict::Healthy, "WHOLE"),
+        ("healthy", one(Readiness::Ready), healthy(), MatrixVerdict::Healthy, "WHOLE"),
         ("broken", one(Readiness::Ready), cell(Broken), MatrixVerdict::Broken, "explain KubeletUnreachable"),
         ("unhealthy", one(Readiness::Ready), cell(Unhealthy), MatrixVerdict::Broken, "explain KubeletUnhealthy"),
         (
@@ -139,11 +139,11 @@ fn verdict_is_the_worst_result() {
             "? API server n1 (10.0.0.1:6443) not known: HTTP 403",
         ),
         (
-            "nothing asked",
+            "nothing probed",
             one(Readiness::Ready),
             matrix(&["n1"], &[], &[]),
             MatrixVerdict::Unknown,
-            "? no pair was asked",
+            "? no path was probed",
         ),
     ];
     for (row, servers, matrix, verdict, part) in rows {
@@ -165,7 +165,7 @@ fn unreadable_input_is_unknown() {
         Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes could not be read".to_owned(), at: at() };
     let report = MatrixReport::new(&sweeps(&failed, &matrix), source(), at());
     assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Unknown, 4));
-    assert_eq!(report.problems, ["forbidden: nodes could not be read"], "said once");
+    assert_eq!(report.problems, ["forbidden: nodes could not be read"], "reported once");
     let text = text(&report, MatrixStyle::default());
     assert!(text.starts_with("UNKNOWN 0 of 0 paths whole\n"), "{text}");
     let report = MatrixReport::new(&sweeps(&Observation::NotAsked, &Observation::NotAsked), source(), at());
@@ -203,11 +203,11 @@ fn every_sweep_counts() {
     let faults = [("n1", "n3", CellVerdict::Broken, "code 502: 502 Bad Gateway")];
     let (healthy, cut) = (|| matrix(&THREE, &THREE, &[]), || matrix(&THREE, &THREE, &faults));
     let rows = [
-        ("all whole", vec![healthy(), healthy()], healthy(), MatrixVerdict::Healthy, Shape::Healthy, false),
+        ("all healthy", vec![healthy(), healthy()], healthy(), MatrixVerdict::Healthy, Shape::Healthy, false),
         ("it broke", vec![healthy(), healthy()], cut(), MatrixVerdict::Broken, Shape::Pair, false),
-        ("it healed", vec![cut(), healthy()], healthy(), MatrixVerdict::Broken, Shape::Healed, false),
-        ("it comes and goes", vec![healthy(), cut()], healthy(), MatrixVerdict::Broken, Shape::Flapping, true),
-        ("it comes and goes, red now", vec![cut(), healthy()], cut(), MatrixVerdict::Broken, Shape::Pair, true),
+        ("it recovered", vec![cut(), healthy()], healthy(), MatrixVerdict::Broken, Shape::Healed, false),
+        ("flapping", vec![healthy(), cut()], healthy(), MatrixVerdict::Broken, Shape::Flapping, true),
+        ("flapping, broken now", vec![cut(), healthy()], cut(), MatrixVerdict::Broken, Shape::Pair, true),
     ];
     for (row, earlier, last, verdict, shape, flapping) in rows {
         let (servers, last) = (known(ready()), known(last));
@@ -234,7 +234,7 @@ fn inconclusive_earlier_sweep_counts() {
     servers[1].readiness = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
     let not_ready = report(servers, matrix(&THREE, &THREE, &[]));
     let rows = [
-        ("whole", vec![EarlierSweep::from(&healthy())], MatrixVerdict::Healthy, ""),
+        ("healthy", vec![EarlierSweep::from(&healthy())], MatrixVerdict::Healthy, ""),
         ("none", vec![], MatrixVerdict::Healthy, ""),
         (
             "unknown",
@@ -262,9 +262,9 @@ fn inconclusive_earlier_sweep_counts() {
 #[test]
 fn node_filter_selects_its_row_and_column() {
     let rows = [
-        ("its own pair", "n3", ("n1", "n3"), MatrixVerdict::Broken),
+        ("its own path", "n3", ("n1", "n3"), MatrixVerdict::Broken),
         ("its own server", "n1", ("n1", "n3"), MatrixVerdict::Broken),
-        ("another pair", "n2", ("n1", "n3"), MatrixVerdict::Healthy),
+        ("another path", "n2", ("n1", "n3"), MatrixVerdict::Healthy),
     ];
     for (row, node, (server, to), verdict) in rows {
         let faults = [(server, to, CellVerdict::Broken, "x")];
@@ -308,7 +308,7 @@ fn changes_between_two_sweeps() {
     let broken = report(servers, matrix(&THREE, &THREE, &faults));
     assert_eq!(
         changes(&healthy, &broken),
-        ["n1 -> n3 was green, is broken: cut", "API server n2 was ready, is not answering"]
+        ["n1 -> n3 was green, is now broken: cut", "API server n2 was ready, is now unreachable"]
     );
     assert!(changes(&healthy, &healthy).is_empty());
 }

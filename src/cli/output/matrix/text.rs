@@ -1,4 +1,4 @@
-//! The text of `maint matrix`.
+//! Text output of `maint matrix`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -11,18 +11,18 @@ use unicode_width::UnicodeWidthStr as _;
 use super::{CellCounts, MAX_PATH_LINES, MatrixReport, MatrixVerdict};
 use crate::cli::output;
 
-/// How the text is written.
+/// Output options for the matrix text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MatrixStyle {
-    /// Only ASCII marks.
+    /// Use only ASCII marks.
     pub ascii: bool,
-    /// Colours.
+    /// Use colors.
     pub color: bool,
 }
 
-/// Widest table that has nodes as columns, in characters; a wider one lists only the nodes that are not whole.
+/// Maximum width in characters of a table with nodes as columns. A wider matrix lists only the nodes with failed paths.
 const TABLE_WIDTH: usize = 100;
-/// The text of the report.
+/// Renders the report as text.
 #[must_use]
 pub fn text(report: &MatrixReport, style: MatrixStyle) -> String {
     let view = MatrixRenderer { report, style };
@@ -52,13 +52,13 @@ impl MatrixRenderer<'_> {
         output::Style { color: self.style.color, ..output::Style::PLAIN }.status(status, text)
     }
 
-    /// The mark of a cell; the diagonal is in brackets, since k3s reaches its own kubelet without a tunnel.
+    /// Returns the mark of a cell. The diagonal is in parentheses because k3s reaches its own kubelet without a tunnel.
     fn mark(&self, cell: Option<&Cell>) -> String {
         let verdict = cell.map(|cell| cell.verdict);
         let (unicode, ascii) = match verdict {
             Some(CellVerdict::Green) => ("√", "ok"),
             Some(CellVerdict::Broken) => ("×", "BROKEN"),
-            Some(CellVerdict::Unhealthy) => ("!", "SICK"),
+            Some(CellVerdict::Unhealthy) => ("!", "ERROR"),
             Some(CellVerdict::ServerDown) => ("↓", "DOWN"),
             Some(CellVerdict::Unknown) => ("?", "?"),
             None => ("·", "-"),
@@ -71,35 +71,34 @@ impl MatrixRenderer<'_> {
         let report = self.report;
         let CellCounts { green, broken, unhealthy, server_down, unknown, not_asked } = report.counts;
         let (colored, word) = match report.verdict {
-            MatrixVerdict::Healthy => (CellVerdict::Green, "WHOLE"),
+            MatrixVerdict::Healthy => (CellVerdict::Green, "HEALTHY"),
             MatrixVerdict::Broken => (CellVerdict::Broken, "BROKEN"),
             MatrixVerdict::Unknown => (CellVerdict::Unknown, "UNKNOWN"),
         };
-        let mut parts = vec![format!("{green} of {} paths whole", report.cells.len())];
+        let total = maint_core::text::count(report.cells.len(), "path");
+        let summary =
+            if broken > 0 { format!("{broken} of {total} broken") } else { format!("{green} of {total} reachable") };
+        let mut parts = vec![summary];
         for (number, what) in [
-            (broken, "broken"),
             (unhealthy, "with an unhealthy kubelet"),
-            (server_down, "from an API server that does not answer"),
+            (server_down, "from an API server that is down"),
             (unknown, "unknown"),
-            (not_asked, "not asked"),
+            (not_asked, "not checked"),
         ] {
             if number > 0 {
                 parts.push(format!("{number} {what}"));
             }
         }
         line(text, &format!("{} {}", self.colorize(Some(colored), word), parts.join(", ")));
-        let (rows, columns) = (report.api_servers.len(), report.nodes.len());
-        let only = report.node.as_ref().map(|node| format!("only pairs of {}, ", sanitize(node))).unwrap_or_default();
+        let rows = maint_core::text::count(report.api_servers.len(), "API server");
+        let columns = maint_core::text::count(report.nodes.len(), "node");
+        let only = report.node.as_ref().map(|node| format!("only paths of {}, ", sanitize(node))).unwrap_or_default();
         let only = if report.sweeps > 1 { format!("{only}{} sweeps, ", report.sweeps) } else { only };
-        let how = if report.probe == Some(Probe::PodLog) { "logs of pods" } else { "fresh connections" };
+        let how = if report.probe == Some(Probe::PodLog) { "pod logs" } else { "new connections" };
         let swept = report.swept_at.map(|at| format!(", swept {}", at.strftime("%Y-%m-%dT%H:%M:%SZ")));
         line(
             text,
-            &format!(
-                "{rows} API servers x {columns} nodes{}, {only}{how}, {}",
-                swept.unwrap_or_default(),
-                sanitize(&report.source)
-            ),
+            &format!("{rows} x {columns}{}, {only}{how}, {}", swept.unwrap_or_default(), sanitize(&report.source)),
         );
         for caveat in &report.caveats {
             line(text, &self.colorize(Some(CellVerdict::Unhealthy), &format!("note: {}", sanitize(caveat))));
@@ -113,7 +112,8 @@ impl MatrixRenderer<'_> {
         self.report.cells.iter().find(|cell| cell.server == server && cell.node == node)
     }
 
-    /// Rows API servers, columns nodes; a wide matrix the other way round, with the nodes that are not whole.
+    /// Prints API servers as rows and nodes as columns. A wide matrix is transposed and shows only nodes with failed
+    /// paths.
     fn table(&self, text: &mut String) {
         let report = self.report;
         if report.cells.is_empty() {
@@ -140,13 +140,14 @@ impl MatrixRenderer<'_> {
             let rest = nodes.len() - shown.len();
             let more = failing.len() - shown.len();
             let more =
-                if more > 0 { format!(", {more} of them not whole (all are in -o json)") } else { String::new() };
-            line(text, &format!("{rest} other nodes not shown{more}"));
+                if more > 0 { format!(", {more} of them with failed paths (see -o json)") } else { String::new() };
+            line(text, &format!("{} not shown{more}", maint_core::text::count(rest, "other node")));
         }
         let marks = if self.style.ascii {
-            "ok whole, BROKEN, SICK kubelet unhealthy, DOWN API server does not answer, ? unknown, - not asked, () its own node"
+            "ok reachable, BROKEN, ERROR kubelet unhealthy, DOWN API server down, ? unknown, - not checked, () \
+             same node"
         } else {
-            "√ whole  × broken  ! kubelet unhealthy  ↓ API server does not answer  ? unknown  · not asked  ( ) its own node"
+            "√ reachable  × broken  ! kubelet unhealthy  ↓ API server down  ? unknown  · not checked  ( ) same node"
         };
         line(text, &self.colorize(None, marks));
     }
@@ -180,7 +181,7 @@ impl MatrixRenderer<'_> {
         }
     }
 
-    /// The API servers that are not ready.
+    /// Lists the API servers that are not ready.
     fn servers(&self, text: &mut String) {
         let mut first = true;
         for server in &self.report.api_servers {
@@ -189,8 +190,8 @@ impl MatrixRenderer<'_> {
                 Readiness::NotReady { failing } => {
                     (CellVerdict::ServerDown, format!("is not ready: {}", failing.join(", ")))
                 }
-                Readiness::Unreachable { detail } => (CellVerdict::ServerDown, format!("does not answer: {detail}")),
-                Readiness::Unknown { detail } => (CellVerdict::Unknown, format!("not known: {detail}")),
+                Readiness::Unreachable { detail } => (CellVerdict::ServerDown, format!("does not respond: {detail}")),
+                Readiness::Unknown { detail } => (CellVerdict::Unknown, format!("is in an unknown state: {detail}")),
             };
             if first {
                 line(text, "");
@@ -204,7 +205,7 @@ impl MatrixRenderer<'_> {
         }
     }
 
-    /// Every pair that is not whole, the proven bad ones first. Rows of a server that is down are said once, above.
+    /// Lists the failed paths, broken ones first. Paths from an API server that is down are covered by `servers`.
     fn failed_paths(&self, text: &mut String) {
         let mut bad: Vec<&Cell> = self
             .report
@@ -227,7 +228,10 @@ impl MatrixRenderer<'_> {
             line(text, &format!("{mark} {message}"));
         }
         if bad.len() > MAX_PATH_LINES {
-            line(text, &format!("and {} more pairs; all are in -o json", bad.len() - MAX_PATH_LINES));
+            line(
+                text,
+                &format!("and {}, see -o json", maint_core::text::count(bad.len() - MAX_PATH_LINES, "more path")),
+            );
         }
     }
 
@@ -238,7 +242,7 @@ impl MatrixRenderer<'_> {
         }
         line(text, "");
         let mut reasons: Vec<Reason> = Vec::new();
-        // What could not be judged is told pair by pair above.
+        // Unknown paths are already listed above.
         for suspect in report.suspects.iter().filter(|suspect| suspect.is_broken()) {
             line(text, &sanitize(&suspect.what));
             line(text, &format!("  {}", sanitize(&suspect.advice)));
@@ -250,9 +254,9 @@ impl MatrixRenderer<'_> {
         }
         if let Some(green) = &report.last_green {
             let at = green.at.strftime("%Y-%m-%dT%H:%M:%SZ");
-            line(text, &format!("the service saw all of it green last at {at} ({})", sanitize(&green.line)));
+            line(text, &format!("the service last found all paths reachable at {at} ({})", sanitize(&green.line)));
         }
-        line(text, "nothing is restarted: maint only reports, a person decides");
+        line(text, "maint only reports problems; nothing was restarted");
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);
         line(text, &format!("next: maint explain {first}"));
     }

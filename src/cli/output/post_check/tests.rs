@@ -1,4 +1,4 @@
-//! Text and Markdown of a post-check.
+//! Tests for the text and Markdown output of a post-check.
 
 use super::super::{Clock, Glyphs};
 use super::*;
@@ -40,27 +40,27 @@ fn lists_the_worst_check_first_with_timing_and_hint() {
     let report = report(Verdict::Blocked, lines, waited);
     let expected = "\
 BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
-  live context k3s (https://10.0.0.1:6443/), judged at 2026-11-30T01:00:00Z (clock of this machine), looked for 12 s
+  live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (clock of this machine), polled for 12s
 
-  × longhorn-volumes      LonghornVolumeDegraded: volume v is degraded, since 00:02:59 (00:57:01Z); it waits until 01:07:01Z (in 00:07:01)
-                          Node a: status.x is 1, wanted 2
+  × longhorn-volumes      LonghornVolumeDegraded: volume v is degraded, for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)
+                          Node a: status.x is 1, expected 2
                           maint explain LonghornVolumeDegraded
   √ cordons               none of 3 nodes is cordoned
 
-nothing was restarted, uncordoned or written: maint only reports, a person decides
+maint only reports problems; nothing was restarted, uncordoned or written
 ";
     assert_eq!(post_check(&report, Style::PLAIN), expected);
     let expected = "\
 ## Post-check: BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
 
-live context k3s (https://10.0.0.1:6443/), judged at 2026-11-30T01:00:00Z (clock of this machine), looked for 12 s
+live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (clock of this machine), polled for 12s
 
-| | what | answer |
+| | check | result |
 |---|---|---|
-| × | longhorn-volumes | **LonghornVolumeDegraded**: volume v is degraded, since 00:02:59 (00:57:01Z); it waits until 01:07:01Z (in 00:07:01)<br>`maint explain LonghornVolumeDegraded` |
+| × | longhorn-volumes | **LonghornVolumeDegraded**: volume v is degraded, for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)<br>`maint explain LonghornVolumeDegraded` |
 | √ | cordons | none of 3 nodes is cordoned |
 
-nothing was restarted, uncordoned or written: maint only reports, a person decides
+maint only reports problems; nothing was restarted, uncordoned or written
 ";
     assert_eq!(post_check_markdown(&report), expected);
 }
@@ -75,15 +75,10 @@ fn headlines() {
     let failing = WaitSummary { settle_seconds: 60, ..WaitSummary::default() };
     let early = WaitSummary { seconds: 70, settle_seconds: 60, clear_seconds: Some(5), settled: false };
     let rows = [
-        (
-            Verdict::Clear,
-            vec![pass(), pass()],
-            settled(61),
-            "CLEAR 2 things that were looked at hold, and they held for 61 s",
-        ),
-        (Verdict::Clear, vec![pass()], settled(0), "CLEAR 1 things that were looked at hold"),
-        (Verdict::Clear, vec![warn(), pass()], settled(0), "CLEAR 2 things that were looked at hold, 1 warning"),
-        (Verdict::Clear, vec![pass()], early, "CLEAR but only for 5 s, wanted 60 s"),
+        (Verdict::Clear, vec![pass(), pass()], settled(61), "CLEAR 2 checks passed, stable for 1m1s"),
+        (Verdict::Clear, vec![pass()], settled(0), "CLEAR 1 check passed"),
+        (Verdict::Clear, vec![warn(), pass()], settled(0), "CLEAR 2 checks passed, 1 warning"),
+        (Verdict::Clear, vec![pass()], early, "CLEAR for only 5s, expected 1m"),
         (
             Verdict::Blocked,
             vec![block(), block(), unknown()],

@@ -1,4 +1,4 @@
-//! What stands around the runs of the screen: windows and mode, kured's lock, and the line of those who wait.
+//! The context that `maint status` shows for the runs: windows and mode, kured's lock, and the request queue.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::super::lock::LockEntryReport;
 use super::super::{Clock, WindowsReport, format_age};
 use super::StatusInput;
 
-/// The locks of kured; what could not be read is told.
+/// Returns kured's locks. Read errors are added to `unread`.
 pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Vec<LockEntryReport> {
     let found = match find_locks(input.facts) {
         LockLocations::Found(found) => found,
@@ -31,7 +31,7 @@ pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<St
                 Item::Malformed(bad) => bad.object.strip_prefix("Node "),
             })
             .collect(),
-        // Told already; without the nodes every holder would look like a ghost.
+        // The read error is already reported. Without the nodes, every holder would appear to be a deleted node.
         _ => return Vec::new(),
     };
     let records: Vec<_> = input.facts.maintenances.good().collect();
@@ -44,11 +44,11 @@ pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<St
         .collect()
 }
 
-/// The line of a lock.
+/// Returns the status line for a lock.
 pub(super) fn lock_line(lock: &LockEntryReport, now: Timestamp) -> (Status, String) {
     let place = format!("DaemonSet {}/{}", lock.namespace, lock.daemon_set);
     if lock.unreadable.is_some() || !lock.format_fits {
-        let line = format!("kured's lock: STUCK on {place}: {}; look: maint lock show", lock.consequence);
+        let line = format!("kured's lock: STUCK on {place}: {}; see: maint lock show", lock.consequence);
         return (Status::Block, line);
     }
     if lock.holders.is_empty() {
@@ -58,43 +58,44 @@ pub(super) fn lock_line(lock: &LockEntryReport, now: Timestamp) -> (Status, Stri
         let when = holder.created.map(|at| format!(" for {}", format_age(at, now))).unwrap_or_default();
         match &holder.record {
             Some(record) => format!("maint, run {record}{when}"),
-            None if holder.ours => format!("maint, for a run that is not in the list{when}"),
-            None if holder.ghost => format!("{}, a node that is gone{when}", holder.name),
+            None if holder.ours => format!("maint (unlisted run){when}"),
+            None if holder.ghost => format!("{} (deleted node){when}", holder.name),
             None => format!("{}{when}", holder.name),
         }
     });
     let who = who.collect::<Vec<_>>().join("; ");
     let ghost = lock.holders.iter().any(|holder| holder.ghost);
     let severity = if ghost { Status::Warn } else { Status::NotApplicable };
-    let look = if ghost { "; look: maint lock show" } else { "" };
+    let look = if ghost { "; see: maint lock show" } else { "" };
     (severity, format!("kured's lock: held by {who} ({place}){look}"))
 }
 
-/// The windows; none where the configuration that counts is not at hand.
+/// Returns the windows, or `None` if no configuration was supplied.
 pub(super) fn schedule(input: &StatusInput<'_>, now: Timestamp) -> Option<WindowsReport> {
     input.configured.then(|| WindowsReport::new(input.settings, now, Clock::Machine))
 }
 
-/// The line of the windows.
+/// Returns the status line for windows and mode.
 pub(super) fn schedule_line(schedule: Option<&WindowsReport>, namespace: &str) -> (Status, String) {
     let Some(schedule) = schedule else {
         let line = format!(
-            "windows and mode: not known here, the leader has its own configuration: --config FILE, or kubectl -n {namespace} \
-             exec deploy/maint -- /maint status"
+            "windows and mode: unknown without the leader's configuration; use --config FILE, or kubectl -n \
+             {namespace} exec deploy/maint -- /maint status"
         );
         return (Status::NotApplicable, line);
     };
     let (severity, windows) = schedule.verdict();
     match schedule.mode {
-        Mode::Observe => {
-            (Status::Warn, format!("mode observe: nothing starts unattended, and kured hears no; windows {windows}"))
-        }
-        Mode::Auto => (severity, format!("mode auto; windows {windows}")),
+        Mode::Observe => (
+            Status::Warn,
+            format!("mode observe: no unattended run starts, and kured is blocked; window status {windows}"),
+        ),
+        Mode::Auto => (severity, format!("mode auto; window status {windows}")),
     }
 }
 
-/// The place in line of each unattended wish that gates do not stop, from 1: the oldest first, as they are begun.
-/// The node of the leader's own pod goes last whatever its age; the message of its record says so.
+/// Returns the queue position, starting at 1, of each unattended request that is not blocked. The oldest starts first.
+/// The leader's own node goes last regardless of age, which its status message explains.
 pub(super) fn queue_positions(records: &[Maintenance]) -> Vec<(&str, usize)> {
     let mut waiting: Vec<_> = records
         .iter()
@@ -108,12 +109,12 @@ pub(super) fn queue_positions(records: &[Maintenance]) -> Vec<(&str, usize)> {
     waiting.into_iter().enumerate().map(|(index, (_, name))| (name, index + 1)).collect()
 }
 
-/// An unattended wish.
+/// Whether this is a pending unattended request.
 pub(super) fn is_unattended_request(record: &Maintenance) -> bool {
     record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended
 }
 
-/// Whether gates stop a wish, so that those behind it go first.
+/// Whether gates block a request, so that later requests go first.
 pub(super) fn is_skipped(record: &Maintenance) -> bool {
     is_unattended_request(record) && record.status.as_ref().is_some_and(|status| status.blocked_since.is_some())
 }

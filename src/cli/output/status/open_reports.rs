@@ -1,4 +1,4 @@
-//! Post-checks and sweeps that are not clear.
+//! The post-checks and sweeps that `maint status` lists because they are not clear.
 
 use jiff::Timestamp;
 use maint_core::api::Status;
@@ -8,19 +8,19 @@ use serde::Serialize;
 use super::super::format_age;
 use super::read_error;
 
-/// One of them.
+/// A post-check or sweep that is not clear.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReportRow {
     /// Name of the report.
     pub name: String,
-    /// `block` where it is red; `warn` while it runs, or is accepted.
+    /// `block` if it failed; `warn` if it is still running or was accepted.
     pub status: Status,
-    /// When it began.
+    /// When it started.
     pub since: Timestamp,
     /// Its verdict line.
     pub message: String,
-    /// Who lets runs start all the same.
+    /// Who accepted the result, which allows runs to start.
     pub accepted_by: Option<String>,
 }
 
@@ -52,6 +52,9 @@ impl ReportRow {
     pub(super) fn line(&self, now: Timestamp) -> (Status, String) {
         let accepted = self.accepted_by.as_ref().map(|by| format!(", accepted by {by}")).unwrap_or_default();
         let Self { name, message, .. } = self;
-        (self.status, format!("{message}; since {}{accepted}; look: maint report {name}", format_age(self.since, now)))
+        (
+            self.status,
+            format!("{message}; open for {}{accepted}; see: maint report {name}", format_age(self.since, now)),
+        )
     }
 }

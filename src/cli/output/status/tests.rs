@@ -1,4 +1,4 @@
-//! Tables of the screen.
+//! Tests for the output of `maint status`.
 
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
 use maint_core::facts::{ConfigMap, DaemonSet, FailureKind, Source};
@@ -10,8 +10,8 @@ use super::*;
 use crate::cli::output::testing::{at, record};
 use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
 
-/// A node with this spec and these annotations; the manager owns `spec.unschedulable`.
-#[allow(clippy::needless_pass_by_value, reason = "a table of tests reads better without references")]
+/// Builds a node with this spec and these annotations. The `cordoned_by` manager owns `spec.unschedulable`.
+#[allow(clippy::needless_pass_by_value, reason = "test tables are easier to read without references")]
 fn node(name: &str, spec: Value, annotations: Value, cordoned_by: Option<&str>) -> Item<Node> {
     let fields: Vec<Value> = cordoned_by
         .iter()
@@ -107,57 +107,67 @@ fn headline_and_verdict() {
     let fine = StatusVerdict::Fine;
     let unknown = StatusVerdict::Unknown;
     let rows = [
-        ("idle", world(), fine, "√ IDLE: no run, no wish"),
-        ("a wish", with(vec![record("Pending", |_| {})]), fine, "√ WAITING: worker2 to be maintained"),
-        ("at work", with(vec![record("Draining", |_| {})]), fine, "√ AT WORK on worker2"),
+        ("idle", world(), fine, "√ IDLE: no runs or requests"),
+        ("a request", with(vec![record("Pending", |_| {})]), fine, "√ WAITING: worker2 to be maintained"),
+        ("in progress", with(vec![record("Draining", |_| {})]), fine, "√ IN PROGRESS on worker2"),
         (
             "held",
             with(vec![record("Held", |_| {})]),
             StatusVerdict::Held,
-            "× HELD worker2: a person is needed, nothing else starts",
+            "× HELD worker2: operator action required; no other run starts",
         ),
         (
-            "held and unread: the person comes first",
+            "held takes precedence over unreadable",
             World { nodes: failed("no"), ..with(vec![record("Held", |_| {})]) },
             StatusVerdict::Held,
-            "× HELD worker2: a person is needed, nothing else starts",
+            "× HELD worker2: operator action required; no other run starts",
         ),
         ("halted", World { config_maps: control(HALT), ..world() }, fine, "‼ HALTED by anna: disk"),
-        ("a halt that is over", World { config_maps: control(over), ..world() }, fine, "√ IDLE: no run, no wish"),
+        ("an expired halt", World { config_maps: control(over), ..world() }, fine, "√ IDLE: no runs or requests"),
         (
             "an unreadable halt",
             World { config_maps: control("yes"), ..world() },
             unknown,
-            "? UNKNOWN: parts could not be read",
+            "? UNKNOWN: some data could not be read",
         ),
-        ("nodes forbidden", World { nodes: failed("n"), ..world() }, unknown, "? UNKNOWN: parts could not be read"),
-        ("records forbidden", World { records: failed("n"), ..world() }, unknown, "? UNKNOWN: parts could not be read"),
-        ("lease forbidden", World { lease: failed("n"), ..world() }, unknown, "? UNKNOWN: parts could not be read"),
+        ("nodes forbidden", World { nodes: failed("n"), ..world() }, unknown, "? UNKNOWN: some data could not be read"),
+        (
+            "records forbidden",
+            World { records: failed("n"), ..world() },
+            unknown,
+            "? UNKNOWN: some data could not be read",
+        ),
+        ("lease forbidden", World { lease: failed("n"), ..world() }, unknown, "? UNKNOWN: some data could not be read"),
         (
             "a malformed node",
             World { nodes: known(vec![Node::item(&json!({"metadata": {"name": "a"}}))]), ..world() },
             unknown,
-            "? UNKNOWN: parts could not be read",
+            "? UNKNOWN: some data could not be read",
         ),
         (
-            "a record that cannot be understood",
+            "a malformed Maintenance",
             World { malformed_records: vec!["r".into()], ..world() },
             unknown,
-            "? UNKNOWN: parts could not be read",
+            "? UNKNOWN: some data could not be read",
         ),
         (
             "no lease",
             World { lease: Observation::Absent { at: at("01:30:00") }, ..world() },
             fine,
-            "‼ NO LEADER: nothing starts or goes on",
+            "‼ NO LEADER: no run starts or continues",
         ),
-        ("released", World { lease: lease("", "01:29:50"), ..world() }, fine, "‼ NO LEADER: nothing starts or goes on"),
-        ("just alive", World { lease: lease("m", "01:29:30"), ..world() }, fine, "√ IDLE: no run, no wish"),
+        (
+            "released",
+            World { lease: lease("", "01:29:50"), ..world() },
+            fine,
+            "‼ NO LEADER: no run starts or continues",
+        ),
+        ("just alive", World { lease: lease("m", "01:29:30"), ..world() }, fine, "√ IDLE: no runs or requests"),
         (
             "just dead",
             World { lease: lease("m", "01:29:29"), ..world() },
             fine,
-            "‼ NO LEADER: nothing starts or goes on",
+            "‼ NO LEADER: no run starts or continues",
         ),
     ];
     for (row, world, verdict, line) in rows {
@@ -175,33 +185,33 @@ fn node_rows_show_cordon_hold_and_verification() {
     let rows: Vec<(&str, Item<Node>, [&str; 3])> = vec![
         ("free", node("n", json!({}), json!({}), None), ["-", "-", "never"]),
         (
-            "ours",
+            "cordoned by maint",
             node("n", cordoned.clone(), json!({"maint.dev/owner": owner}), Some("maint")),
             ["worker2-x7k2m", "-", "never"],
         ),
         (
-            "of a run that is over",
+            "cordoned by a finished run",
             node("n", cordoned.clone(), json!({"maint.dev/owner": gone}), Some("maint")),
-            ["maint, for a run that is over (u-9)", "-", "never"],
+            ["maint, for a finished run (u-9)", "-", "never"],
         ),
         (
             "taken over",
             node("n", cordoned.clone(), json!({"maint.dev/owner": owner}), Some("kubectl-cordon")),
             ["kubectl-cordon", "-", "never"],
         ),
-        ("nobody to name", node("n", cordoned, json!({}), None), ["somebody", "-", "never"]),
+        ("no field manager", node("n", cordoned, json!({}), None), ["unknown", "-", "never"]),
         (
             "on hold",
             node("n", json!({}), json!({"maint.dev/hold": r#"{"by":"anna","reason":"disk"}"#}), None),
             ["-", "anna: disk", "never"],
         ),
         (
-            "an odd hold",
+            "a malformed hold",
             node("n", json!({}), json!({"maint.dev/hold": "true"}), None),
-            ["-", "unreadable: it counts as on hold", "never"],
+            ["-", "unreadable, treated as on hold", "never"],
         ),
         (
-            "proven",
+            "verified",
             node("n", json!({}), json!({"maint.dev/proven": r#"{"bootID":"b1","at":"2026-11-30T01:00:00Z"}"#}), None),
             ["-", "-", "yes"],
         ),
@@ -210,7 +220,7 @@ fn node_rows_show_cordon_hold_and_verification() {
             node("n", json!({}), json!({"maint.dev/proven": r#"{"bootID":"b0","at":"2026-11-30T01:00:00Z"}"#}), None),
             ["-", "-", "no"],
         ),
-        ("odd", node("n", json!({}), json!({"maint.dev/proven": "b1"}), None), ["-", "-", "unreadable"]),
+        ("malformed", node("n", json!({}), json!({"maint.dev/proven": "b1"}), None), ["-", "-", "unreadable"]),
     ];
     for (row, node, expected) in rows {
         let records = known(vec![record("Draining", |_| {})]);
@@ -228,7 +238,7 @@ fn renders_all_sections() {
         status.message = "waits: exclusive".into();
         status.deadline = Some("2026-11-30T01:40:00Z".into());
     });
-    request.metadata.name = Some("a-wish".into());
+    request.metadata.name = Some("a-request".into());
     request.spec.node_name = "worker1".into();
     let world = World {
         records: known(vec![request, held]),
@@ -237,20 +247,20 @@ fn renders_all_sections() {
         ..World::healthy()
     };
     let expected = "\
-× HELD worker2: a person is needed, nothing else starts
+× HELD worker2: operator action required; no other run starts
   context k3s, 2026-11-30T01:30:00Z
 
-‼ halted by anna since 00:30:00 (01:00:00Z), until `maint unhalt`: disk
+‼ halted by anna for 30m (01:00:00Z), until `maint unhalt`: disk
 
 ? leader: could not be read
-– windows and mode: not known here, the leader has its own configuration: --config FILE, or kubectl -n maint exec deploy/maint -- /maint status
+– windows and mode: unknown without the leader's configuration; use --config FILE, or kubectl -n maint exec deploy/maint -- /maint status
 
-  NAME     READY  CORDONED-BY  HOLD  PROVEN
+  NAME     READY  CORDONED-BY  HOLD  VERIFIED
   worker1  yes    -            -     never
 
-  RUN            NODE     PHASE    SINCE                 DEADLINE   MESSAGE
-  worker2-x7k2m  worker2  Held     00:10:00 (01:20:00Z)  -          red
-  a-wish         worker1  Pending  00:10:00 (01:20:00Z)  01:40:00Z  waits: exclusive
+  RUN            NODE     PHASE    AGE              DEADLINE   MESSAGE
+  worker2-x7k2m  worker2  Held     10m (01:20:00Z)  -          red
+  a-request      worker1  Pending  10m (01:20:00Z)  01:40:00Z  waits: exclusive
 
   maint show worker2-x7k2m
 
@@ -260,7 +270,7 @@ could not be read
     assert_eq!(status(&world.report(), Style::PLAIN), expected);
 }
 
-/// kured with this lock.
+/// Builds kured's DaemonSet with this lock.
 fn kured(lock: Option<&str>) -> Listed<DaemonSet> {
     let annotations = lock.map_or(json!({}), |lock| json!({"weave.works/kured-node-lock": lock}));
     known(vec![DaemonSet::item(&json!({
@@ -281,16 +291,17 @@ fn shows_the_holder_of_the_kured_lock() {
         (
             "a node",
             held(&entry("worker1")),
-            Some("– kured's lock: held by worker1 for 00:30:00 (01:00:00Z) (DaemonSet kube-system/kured)\n"),
+            Some("– kured's lock: held by worker1 for 30m (01:00:00Z) (DaemonSet kube-system/kured)\n"),
         ),
         (
-            "a ghost",
+            "a deleted node",
             held(&entry("old")),
             Some(
-                "‼ kured's lock: held by old, a node that is gone for 00:30:00 (01:00:00Z) (DaemonSet kube-system/kured); look: maint lock show\n",
+                "‼ kured's lock: held by old (deleted node) for 30m (01:00:00Z) (DaemonSet kube-system/kured); \
+                 see: maint lock show\n",
             ),
         ),
-        ("a run", held(ours), Some("– kured's lock: held by maint, run worker2-x7k2m (Draining) for 00:10:00")),
+        ("a run", held(ours), Some("– kured's lock: held by maint, run worker2-x7k2m (Draining) for 10m")),
         (
             "garbage",
             held("anna"),
@@ -320,14 +331,19 @@ fn shows_windows_and_mode_only_with_a_configuration() {
         (
             "none",
             None,
-            "– windows and mode: not known here, the leader has its own configuration: --config FILE, or kubectl -n maint exec",
+            "– windows and mode: unknown without the leader's configuration; use --config FILE, or kubectl -n \
+             maint exec",
         ),
-        ("observe", Some(NIGHT), "‼ mode observe: nothing starts unattended, and kured hears no; windows OPEN: night"),
-        ("auto", Some(auto), "√ mode auto; windows OPEN: night, for starts until "),
+        (
+            "observe",
+            Some(NIGHT),
+            "‼ mode observe: no unattended run starts, and kured is blocked; window status OPEN: night",
+        ),
+        ("auto", Some(auto), "√ mode auto; window status OPEN: night, runs may start until "),
         (
             "the defaults",
             Some(""),
-            "‼ mode observe: nothing starts unattended, and kured hears no; windows NEVER: no window",
+            "‼ mode observe: no unattended run starts, and kured is blocked; window status NEVER: no window",
         ),
     ];
     for (row, settings, expected) in rows {
@@ -357,10 +373,10 @@ fn shows_queue_positions() {
     ];
     let report = World { records: known(records), ..World::healthy() }.report();
     let line: Vec<_> = report.runs.iter().map(|run| (run.name.as_str(), run.place, run.passed_over)).collect();
-    // A person's wish stands in no line.
+    // A manual request is not queued.
     assert_eq!(line, [("m", None, false), ("c", Some(1), false), ("a", Some(2), false), ("b", None, true)]);
     let shown = status(&report, Style::PLAIN);
-    for expected in ["Pending, 1 of 2 in line", "Pending, 2 of 2 in line", "Pending, passed over"] {
+    for expected in ["Pending, 1 of 2 in queue", "Pending, 2 of 2 in queue", "Pending, skipped"] {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }
 }

@@ -1,4 +1,4 @@
-//! What a record keeps of an action that did not succeed.
+//! The stored details of a failed action.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::text::excerpt;
 
-/// How an action ended. It is saved before its pod is deleted.
+/// Details of a failed action, saved before its pod is deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ActionFailure {

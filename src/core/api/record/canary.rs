@@ -1,4 +1,4 @@
-//! What a record keeps of its canary, and what the canary's program reports.
+//! The stored state and results of a run's canary.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,57 +7,57 @@ use crate::api::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The latest attempt of a run's canary; earlier ones are in the timeline.
+/// The latest canary attempt of a run. Earlier attempts appear in the timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct CanaryRecord {
-    /// Its number, from 1. Its pod says it too, so that the pod of an earlier one proves nothing.
+    /// The attempt number, starting at 1. The pod is annotated with it, so that pods of earlier attempts are ignored.
     pub attempt: i64,
-    /// The boot that it is about.
+    /// The boot ID that the attempt verifies.
     pub boot_id: String,
-    /// When it must have ended, RFC 3339 UTC.
+    /// When the attempt times out, RFC 3339 UTC.
     pub deadline: Time,
-    /// When it ended; missing while it is at work.
+    /// When the attempt ended. Absent while it is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Time>,
-    /// `Passed`, `CanaryFailed` or `CanaryTimedOut`; empty while it is at work, and if it was called off.
+    /// `Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// One sentence for people.
+    /// A human-readable summary.
     pub message: String,
-    /// What its program counted.
+    /// The DNS query results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<CanaryResult>,
-    /// A person said `resume` after it had failed: another attempt follows.
+    /// A user resumed the run after this attempt failed, so another attempt follows.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub resumed: bool,
 }
 
-/// What the canary's program counted.
+/// The results of the canary's DNS queries.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CanaryResult {
-    /// The DNS server that it asked, with its port.
+    /// Address and port of the DNS server.
     pub server: String,
-    /// Over UDP.
+    /// Queries over UDP.
     pub udp: QueryCounts,
-    /// Over TCP.
+    /// Queries over TCP.
     pub tcp: QueryCounts,
 }
 
 /// DNS queries over one protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct QueryCounts {
-    /// Queries that were made; none is repeated.
+    /// The number of queries sent. Queries are not retried.
     pub asked: i64,
-    /// Those that were answered with an address in time.
+    /// The number of queries that returned an address in time.
     pub answered: i64,
-    /// The others, by what became of them.
+    /// The number of lost queries, by cause.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lost: BTreeMap<String, i64>,
 }
 
 impl CanaryResult {
-    /// Both protocols work, and neither lost more than so many queries.
+    /// Whether both protocols work and neither lost more than `max_lost` queries.
     #[must_use]
     pub fn passes(&self, max_lost: u16) -> bool {
         let works = |of: &QueryCounts| of.answered > 0 && of.asked.saturating_sub(of.answered) <= max_lost.into();

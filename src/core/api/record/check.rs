@@ -1,4 +1,4 @@
-//! What a `MaintenanceReport` holds where it is about the cluster and not about a window.
+//! The parts of a `MaintenanceReport` that describe a post-check or a sweep.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,58 +9,59 @@ use crate::api::{Time, names};
 names! {
     /// `spec.kind` of a report.
     ReportKind, "kind of report", {
-        /// One opening of a window.
+        /// One occurrence of a window.
         Window = "window",
-        /// Whether the cluster is whole after something came back that no run of ours took down.
+        /// A health check of the cluster after a node or API server restarted outside a run.
         PostCheck = "post-check",
-        /// Pairs of the matrix that broke outside any run, until they are healed.
+        /// Paths that broke outside a run, tracked until they recover.
         Sweep = "sweep",
     }
 }
 
-/// A post-check, or what sweeps found.
+/// The state of a post-check, or the results of sweeps.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct CheckRecord {
-    /// Why a post-check began, or began anew.
+    /// Why the post-check started or restarted.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub cause: String,
-    /// How often a post-check began: once more for whatever comes back before it is clear.
+    /// How many times the post-check has started. It restarts if another node or API server returns before it is clear.
     pub round: i64,
-    /// When a running post-check turns red, RFC 3339 UTC.
+    /// When a running post-check fails if it is not clear, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline: Option<Time>,
-    /// Every node is judged, and not only the control plane and the nodes of `boots`.
+    /// All nodes are checked, not only the control plane and the nodes in `boots`.
     pub all_nodes: bool,
-    /// Workers joined and no more: it stops no run, and nobody is told if that went well.
+    /// The only change is that workers joined. The post-check blocks no run and sends no notification if it passes.
     pub routine: bool,
-    /// The boots that it proves once it is clear, as digests of node and boot ID: thousands have to fit.
+    /// The boots that count as verified once the post-check is clear. They are stored as digests of node name and boot
+    /// ID so that thousands fit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub boots: Vec<String>,
-    /// What the last look that changed anything found, worst first.
+    /// The findings as of the last change, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingRecord>,
-    /// The faults that people have been told of: reasons, and pairs as `server -> node`.
+    /// The faults that were already reported in a notification: reasons, and paths as `server -> node`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<String>,
 }
 
-/// A person's word that runs may start although a post-check is not clear.
+/// A user's decision to allow runs although a post-check is not clear.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Acceptance {
-    /// Who.
+    /// The user who accepted the post-check.
     pub by: String,
-    /// When, RFC 3339 UTC.
+    /// When the post-check was accepted, RFC 3339 UTC.
     pub at: Time,
-    /// Why.
+    /// The reason given by the user.
     pub reason: String,
-    /// `status.check.round` as the person saw it. The word does not hold for a later one.
+    /// The value of `status.check.round` that the user accepted. Later rounds are not covered.
     pub round: i64,
 }
 
 impl MaintenanceReport {
-    /// `status.check.round`; 0 before the first.
+    /// Returns `status.check.round`, or 0 before the first round.
     #[must_use]
     pub fn round(&self) -> i64 {
         self.status.as_ref().and_then(|status| status.check.as_ref()).map_or(0, |check| check.round)

@@ -1,4 +1,4 @@
-//! What failed in the rest of the cluster during a run.
+//! Failures in the rest of the cluster during a run.
 
 use crate::api::Time;
 use schemars::JsonSchema;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 crate::api::names! {
     /// What failed.
     IncidentKind, "incident kind", {
-        /// No API server answered maint.
+        /// No API server responded to maint.
         ApiOutage = "APIOutage",
         /// No replica renewed the Lease: the API or maint itself was down.
         NoLeader = "NoLeader",

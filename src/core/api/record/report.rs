@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Acceptance, CheckRecord, DnsRecord, OutboxEntry};
 use crate::api::{Lenient, Phase, Time};
 
-/// What a report is about.
+/// The subject of a report.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "maint.dev",
@@ -32,102 +32,102 @@ use crate::api::{Lenient, Phase, Time};
 pub struct MaintenanceReportSpec {
     /// `window`, `post-check` or `sweep`.
     pub kind: String,
-    /// The opening of a window that it is about; with kind `window`.
+    /// The window occurrence that the report covers. Set for kind `window`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowSpan>,
-    /// Runs may start although this post-check is not clear.
+    /// Set by a user to allow runs although this post-check is not clear.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted: Option<Acceptance>,
 }
 
-/// The opening of a window.
+/// One occurrence of a window.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WindowSpan {
-    /// Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened.
+    /// ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`.
     pub opening: String,
-    /// When it opened, RFC 3339 UTC.
+    /// When the window opened, RFC 3339 UTC.
     pub starts_at: Time,
-    /// When it closed.
+    /// When the window closed.
     pub ends_at: Time,
 }
 
-/// What a report says. Written by the leader only.
+/// The content of a report. Only the leader writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MaintenanceReportStatus {
-    /// Kind `window`: see `WindowVerdict`; else `blocked` or `unknown` until it is `clear`. Empty while it is being
-    /// made.
+    /// For kind `window`, the result of the window. For other kinds, `blocked` or `unknown` until it becomes `clear`.
+    /// Empty while the report is being created.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub verdict: String,
-    /// The verdict line.
+    /// A one-line summary of the verdict.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
-    /// Term of the leader that wrote it.
+    /// Term of the leader that wrote this status.
     pub term: i64,
-    /// When it was made, RFC 3339 UTC.
+    /// When the report was created, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Time::is_empty")]
     pub made_at: Time,
-    /// The mode that unattended runs were in when it was made.
+    /// The mode in effect when the report was created.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub mode: String,
-    /// The runs of the window, in the order in which they began; cut.
+    /// The runs in the window, in start order. The list can be truncated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub runs: Vec<ReportedRun>,
-    /// Nodes that wanted to be maintained and were not, the longest waiting first; cut.
+    /// Nodes whose requested maintenance did not start, longest waiting first. The list can be truncated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<SkippedNode>,
-    /// Nodes that still wait, those beyond the end of the list among them.
+    /// The number of nodes still waiting, including those omitted from `skipped`.
     pub backlog: i64,
-    /// Of a post-check or a sweep.
+    /// The state of a post-check or sweep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckRecord>,
-    /// Messages for people.
+    /// Queued notifications.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outbox: Vec<OutboxEntry>,
 }
 
-/// A run of a window.
+/// A run in a window.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReportedRun {
-    /// Name of the record.
+    /// Name of the Maintenance.
     pub record: String,
-    /// The node.
+    /// Name of the node.
     pub node: String,
-    /// Its phase when the report was made.
+    /// The phase of the run when the report was created.
     pub phase: Lenient<Phase>,
-    /// Why it ended or waits.
+    /// Why the run ended or is waiting.
     pub outcome: String,
-    /// One sentence.
+    /// A human-readable summary.
     pub message: String,
-    /// Seconds from its cordon to its end, or to the report.
+    /// Seconds from the cordon to the end of the run, or to the time of the report.
     pub seconds: i64,
-    /// DNS over the run.
+    /// DNS availability during the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns: Option<DnsRecord>,
 }
 
-/// A node that wanted to be maintained and was not.
+/// A node whose requested maintenance did not start.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SkippedNode {
-    /// Name of the record.
+    /// Name of the Maintenance.
     pub record: String,
-    /// The node.
+    /// Name of the node.
     pub node: String,
-    /// Since when it wants to be maintained, RFC 3339 UTC.
+    /// When the maintenance was requested, RFC 3339 UTC.
     pub asked_at: Time,
-    /// Gate of the first finding that stopped it; empty where it was never judged, or where only its turn did not come.
+    /// Gate of the first blocking finding. Empty if the node was never evaluated or was only waiting for its turn.
     pub gate: String,
-    /// Reason of that finding.
+    /// Reason of the first blocking finding.
     pub reason: String,
-    /// Its sentence, or what it waited for.
+    /// Message of the first blocking finding, or what the node was waiting for.
     pub message: String,
-    /// Since when gates stop it; empty where they do not.
+    /// When gates started blocking the node. Empty if none does.
     #[serde(default, skip_serializing_if = "Time::is_empty")]
     pub blocked_since: Time,
-    /// Mode `observe`: nothing but the mode stopped it.
+    /// The run would have started if the mode had not been `observe`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub would_have_started: bool,
 }

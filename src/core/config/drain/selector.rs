@@ -1,4 +1,4 @@
-//! Labels of pods as `kubectl -l` takes them: `app=web,tier in (front,back),!canary`.
+//! Label selectors in `kubectl -l` syntax, such as `app=web,tier in (front,back),!canary`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use crate::selector::LabelSelector;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Which pods are meant, by their labels; the empty text means all of them.
+/// A label selector for pods. An empty string selects all pods.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PodSelection {
     text: String,
@@ -14,13 +14,13 @@ pub struct PodSelection {
 }
 
 impl PodSelection {
-    /// What it says.
+    /// Returns the parsed selector.
     #[must_use]
     pub const fn selector(&self) -> &LabelSelector {
         &self.selector
     }
 
-    /// It selects by no label.
+    /// Whether the selector has no requirements.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.selector == LabelSelector::default()
@@ -33,14 +33,15 @@ impl FromStr for PodSelection {
     fn from_str(text: &str) -> Result<Self, String> {
         let mut selector = LabelSelector::default();
         for part in parts(text)? {
-            let invalid =
-                |why: &str| format!("`{part}` {why}, wanted such as app=web, tier!=db, env in (a,b), x or !x");
-            let (key, operator, values) = requirement(part).ok_or_else(|| invalid("is no requirement"))?;
+            let invalid = |why: &str| {
+                format!("`{part}` {why}, expected a selector such as app=web, tier!=db, env in (a,b), x or !x")
+            };
+            let (key, operator, values) = requirement(part).ok_or_else(|| invalid("is not a valid requirement"))?;
             if !is_key(key) {
-                return Err(invalid("has no label's key"));
+                return Err(invalid("has an invalid label key"));
             }
             if let Some(bad) = values.iter().find(|value| !is_value(value)) {
-                return Err(invalid(&format!("has the value `{bad}`, which no label can have")));
+                return Err(invalid(&format!("has the invalid label value `{bad}`")));
             }
             selector.expressions.push((key.to_owned(), operator.to_owned(), values));
         }
@@ -48,7 +49,7 @@ impl FromStr for PodSelection {
     }
 }
 
-/// The text at its commas, but for those in brackets.
+/// Splits the text at commas outside parentheses.
 fn parts(text: &str) -> Result<Vec<&str>, String> {
     if text.trim().is_empty() {
         return Ok(Vec::new());
@@ -58,7 +59,7 @@ fn parts(text: &str) -> Result<Vec<&str>, String> {
         match ch {
             '(' if !inside => inside = true,
             ')' if inside => inside = false,
-            '(' | ')' => return Err(format!("`{text}` has brackets that do not close")),
+            '(' | ')' => return Err(format!("`{text}` has unbalanced parentheses")),
             ',' if !inside => {
                 found.push(text[begins..at].trim());
                 begins = at + 1;
@@ -67,10 +68,10 @@ fn parts(text: &str) -> Result<Vec<&str>, String> {
         }
     }
     found.push(text[begins..].trim());
-    if inside { Err(format!("`{text}` has brackets that do not close")) } else { Ok(found) }
+    if inside { Err(format!("`{text}` has unbalanced parentheses")) } else { Ok(found) }
 }
 
-/// Key, operator of a LabelSelector, values.
+/// Parses a requirement into its key, LabelSelector operator and values.
 fn requirement(part: &str) -> Option<(&str, &'static str, Vec<String>)> {
     if let Some((before, list)) = part.strip_suffix(')').and_then(|rest| rest.split_once('(')) {
         let (key, word) = before.trim_end().rsplit_once(char::is_whitespace)?;
@@ -93,7 +94,7 @@ fn requirement(part: &str) -> Option<(&str, &'static str, Vec<String>)> {
     }
 }
 
-/// A name of up to 63, perhaps with a DNS prefix of up to 253 before a slash (labels, Kubernetes).
+/// Whether this is a valid label key: a name of up to 63 characters, with an optional DNS prefix of up to 253.
 fn is_key(key: &str) -> bool {
     let (prefix, name) = key.split_once('/').map_or((None, key), |(prefix, name)| (Some(prefix), name));
     let dns = |prefix: &str| {
@@ -166,16 +167,16 @@ mod tests {
     #[test]
     fn rejects_invalid_selectors() {
         let rows = [
-            ("app=web,", "`` has no label's key"),
-            ("=web", "`=web` has no label's key"),
-            ("app in web", "`app in web` has no label's key"),
-            ("app within (web)", "`app within (web)` is no requirement"),
-            ("app in (web", "`app in (web` has brackets that do not close"),
-            ("app in ((web))", "has brackets that do not close"),
-            ("app=a b", "has the value `a b`, which no label can have"),
-            ("Exa mple/app", "has no label's key"),
-            ("/app", "has no label's key"),
-            ("app=-web", "has the value `-web`"),
+            ("app=web,", "`` has an invalid label key"),
+            ("=web", "`=web` has an invalid label key"),
+            ("app in web", "`app in web` has an invalid label key"),
+            ("app within (web)", "`app within (web)` is not a valid requirement"),
+            ("app in (web", "`app in (web` has unbalanced parentheses"),
+            ("app in ((web))", "has unbalanced parentheses"),
+            ("app=a b", "has the invalid label value `a b`"),
+            ("Exa mple/app", "has an invalid label key"),
+            ("/app", "has an invalid label key"),
+            ("app=-web", "has the invalid label value `-web`"),
         ];
         for (text, expected) in rows {
             let error = text.parse::<PodSelection>().expect_err(text);

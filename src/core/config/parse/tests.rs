@@ -1,4 +1,4 @@
-//! Files that are wrong, and where.
+//! Tests of configuration errors and their positions.
 
 use super::*;
 
@@ -67,16 +67,16 @@ min_replicas = \"2\"
 ";
     let expected = [
         "maint.toml:1:1: unknown key `namspace`",
-        "maint.toml:3:19: `limits.max_unavailable` is 0, wanted at least 1",
+        "maint.toml:3:19: `limits.max_unavailable` is 0, expected at least 1",
         "maint.toml:4:1: unknown key `ignore`",
-        "maint.toml:6:11: `gates.control` is off, wanted require",
+        "maint.toml:6:11: `gates.control` is off, expected require",
         "maint.toml:7:1: unknown gate `nodes`",
         "maint.toml:9:12: unknown strategy `drian`",
         "maint.toml:12:16: invalid type: string \"2\", expected u32",
     ];
     let got = lines(text);
     for line in expected {
-        assert!(got.iter().any(|got| got.starts_with(line)), "wanted {line}\nin {got:#?}");
+        assert!(got.iter().any(|got| got.starts_with(line)), "expected {line}\nin {got:#?}");
     }
     assert_eq!(got.len(), expected.len(), "{got:#?}");
 }
@@ -109,16 +109,16 @@ url = \"https://x\"
     let expected = [
         "maint.toml:1:8: unknown mode `approve`",
         "maint.toml:4:8: unknown weekday `tus`",
-        "maint.toml:5:9: `25:00` is no time of the day, wanted HH:MM from 00:00 to 23:59",
+        "maint.toml:5:9: `25:00` is not a valid time of day, expected HH:MM from 00:00 to 23:59",
         "maint.toml:7:8: unknown time zone `Europe/Berln`",
         "maint.toml:8:1: missing field `zone`",
-        "maint.toml:14:8: `windows[2].days` is empty: it would never open",
+        "maint.toml:14:8: `windows[2].days` is empty, so the window would never open",
         "maint.toml:16:1: unknown key `durtion`",
         "maint.toml:21:1: unknown key `url`",
     ];
     let got = lines(text);
     for line in expected {
-        assert!(got.iter().any(|got| got.starts_with(line)), "wanted {line}\nin {got:#?}");
+        assert!(got.iter().any(|got| got.starts_with(line)), "expected {line}\nin {got:#?}");
     }
 }
 
@@ -134,9 +134,9 @@ zone = \"UTC\"
 ";
     let got = lines(text);
     assert_eq!(got.len(), 1, "{got:#?}");
-    assert!(got[0].starts_with("maint.toml:5:12: `99999999999999999999h` is no length"), "{got:#?}");
+    assert!(got[0].starts_with("maint.toml:5:12: `99999999999999999999h` is not a valid duration"), "{got:#?}");
     let got = lines(&text.replace("duration = \"99999999999999999999h\"\n", ""));
-    assert_eq!(got, ["maint.toml:1:1: `windows[0].end` is missing, and so is `duration`"]);
+    assert_eq!(got, ["maint.toml:1:1: `windows[0].end` is missing: set `end` or `duration`"]);
 }
 
 #[test]

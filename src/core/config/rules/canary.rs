@@ -1,4 +1,4 @@
-//! What `[canary]` must hold.
+//! Validation rules for `[canary]`.
 
 use super::super::Settings;
 use super::{Violations, is_dns_label, path};
@@ -7,11 +7,11 @@ pub(super) fn keys(s: &Settings) -> Violations {
     let canary = &s.canary;
     let is_name = canary.name.len() <= 253 && canary.name.trim_end_matches('.').split('.').all(is_dns_label);
     [
-        ("enabled", canary.enabled && canary.image.is_empty(), "is true, and `image` is empty"),
-        ("name", !is_name, "is no DNS name"),
-        ("queries", !(1..=1000).contains(&canary.queries), "is not 1 to 1000"),
-        ("max_lost", canary.max_lost >= canary.queries, "is not below `queries`"),
-        ("timeout_seconds", !(1..=3600).contains(&canary.timeout_seconds), "is not 1 to 3600"),
+        ("enabled", canary.enabled && canary.image.is_empty(), "is true, but `image` is empty"),
+        ("name", !is_name, "is not a valid DNS name"),
+        ("queries", !(1..=1000).contains(&canary.queries), "must be between 1 and 1000"),
+        ("max_lost", canary.max_lost >= canary.queries, "must be less than `queries`"),
+        ("timeout_seconds", !(1..=3600).contains(&canary.timeout_seconds), "must be between 1 and 3600"),
     ]
     .into_iter()
     .filter(|(_, wrong, _)| *wrong)

@@ -1,12 +1,12 @@
-//! What `[drain]` must hold.
+//! Validation rules for `[drain]`.
 
 use super::super::{DrainRule, Settings, Then};
 use super::{Violations, is_dns_label, path};
 
-/// A day: whoever needs longer is not drained in a night.
+/// One day, in seconds.
 const MAX_GRACE_SECONDS: i64 = 86_400;
 
-/// Every rule for which `problem` has something to say of its `key`.
+/// Applies `problem` to every drain rule and reports the results under `key`.
 fn check_rules<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s DrainRule) -> Option<String>) -> Violations {
     let rules = s.drain.rules.iter().enumerate();
     rules
@@ -19,8 +19,8 @@ pub(super) fn names(s: &Settings) -> Violations {
         let name = &rule.name;
         let taken = s.drain.rules.iter().take(index).any(|other| other.name == *name);
         match (is_dns_label(name), taken) {
-            (false, _) => Some(format!("is `{name}`, which is no kebab-case name of up to 63 characters")),
-            (true, true) => Some(format!("is `{name}`, as another rule is called")),
+            (false, _) => Some(format!("is `{name}`, which is not a kebab-case name of up to 63 characters")),
+            (true, true) => Some(format!("is `{name}`, which another rule already uses")),
             (true, false) => None,
         }
     })
@@ -29,11 +29,13 @@ pub(super) fn names(s: &Settings) -> Violations {
 pub(super) fn selections(s: &Settings) -> Violations {
     let mut violations = check_rules(s, "namespaces", |_, rule| {
         let invalid = rule.namespaces.iter().find(|name| !is_dns_label(name))?;
-        Some(format!("names `{invalid}`, which is no namespace"))
+        Some(format!("contains `{invalid}`, which is not a valid namespace"))
     });
     violations.extend(check_rules(s, "name", |_, rule| {
         let all = rule.namespaces.is_empty() && rule.pods.is_empty();
-        all.then(|| format!("is `{}`, a rule for every pod: it has neither `namespaces` nor `pods`", rule.name))
+        all.then(|| {
+            format!("is `{}`, a rule that selects every pod because it has neither `namespaces` nor `pods`", rule.name)
+        })
     }));
     violations
 }
@@ -41,7 +43,8 @@ pub(super) fn selections(s: &Settings) -> Violations {
 pub(super) fn grace_periods(s: &Settings) -> Violations {
     check_rules(s, "grace_seconds", |_, rule| {
         let seconds = rule.grace_seconds?;
-        (!(1..=MAX_GRACE_SECONDS).contains(&seconds)).then(|| format!("is {seconds}, wanted 1 to {MAX_GRACE_SECONDS}"))
+        (!(1..=MAX_GRACE_SECONDS).contains(&seconds))
+            .then(|| format!("is {seconds}, expected 1 to {MAX_GRACE_SECONDS}"))
     })
 }
 
@@ -49,11 +52,11 @@ pub(super) fn without_effect(s: &Settings) -> Violations {
     check_rules(s, "then", |_, rule| {
         let set = rule.order != 0 || rule.grace_seconds.is_some() || rule.force;
         let stays = rule.then != Then::Evict;
-        (stays && set).then(|| format!("is {}: `order`, `grace_seconds` and `force` say nothing then", rule.then))
+        (stays && set).then(|| format!("is {}, so `order`, `grace_seconds` and `force` have no effect", rule.then))
     })
 }
 
-/// kured asks nobody which pods to leave. Where the file speaks of kured it is the partner that reboots.
+/// kured's own drain ignores skip rules. These `[kured]` settings imply that kured performs the reboots.
 pub(super) fn skip_with_kured(s: &Settings) -> Violations {
     let kured = &s.kured;
     let set = [
@@ -63,7 +66,7 @@ pub(super) fn skip_with_kured(s: &Settings) -> Violations {
     ];
     let Some((key, _)) = set.into_iter().find(|(_, set)| *set) else { return Violations::new() };
     check_rules(s, "then", |_, rule| {
-        (rule.then == Then::Skip).then(|| format!("is skip beside `{key}`: kured drains such pods all the same"))
+        (rule.then == Then::Skip).then(|| format!("is skip, but `{key}` is set and kured evicts skipped pods"))
     })
 }
 
@@ -75,14 +78,18 @@ mod tests {
     fn drain_rules_are_checked_at_their_boundaries() {
         let valid = "pods = \"app=a\"";
         let rows: &[(&str, String, Option<&str>)] = &[
-            ("fine", valid.to_owned(), None),
+            ("valid", valid.to_owned(), None),
             ("by namespace", "namespaces = [\"a\"]".to_owned(), None),
-            ("every pod", String::new(), Some("f:2:8: `drain.rules[0].name` is `r`, a rule for every pod")),
-            ("no namespace", "namespaces = [\"A\"]".to_owned(), Some("f:3:14: `drain.rules[0].namespaces` names `A`")),
+            ("every pod", String::new(), Some("f:2:8: `drain.rules[0].name` is `r`, a rule that selects every pod")),
+            (
+                "no namespace",
+                "namespaces = [\"A\"]".to_owned(),
+                Some("f:3:14: `drain.rules[0].namespaces` contains `A`"),
+            ),
             (
                 "no selection",
                 "namespaces = [\"a\"]\npods = \"app in\"".to_owned(),
-                Some("f:4:8: `app in` has no label's key"),
+                Some("f:4:8: `app in` has an invalid label key"),
             ),
             ("no such treatment", format!("{valid}\nthen = \"leave\""), Some("f:4:8: ")),
             ("grace", format!("{valid}\ngrace_seconds = 1"), None),
@@ -97,12 +104,12 @@ mod tests {
             (
                 "skip in order",
                 format!("{valid}\nthen = \"skip\"\norder = 1"),
-                Some("f:4:8: `drain.rules[0].then` is skip: `order`"),
+                Some("f:4:8: `drain.rules[0].then` is skip, so `order`"),
             ),
             (
                 "skip with kured",
                 format!("{valid}\nthen = \"skip\"\n[kured]\nhosts = [\"maint.example.org\"]"),
-                Some("f:4:8: `drain.rules[0].then` is skip beside `kured.hosts`: kured drains such pods all the same"),
+                Some("f:4:8: `drain.rules[0].then` is skip, but `kured.hosts` is set and kured evicts skipped pods"),
             ),
             (
                 "wait with kured",
@@ -113,7 +120,7 @@ mod tests {
             (
                 "one name twice",
                 format!("{valid}\n[[drain.rules]]\nname = \"r\"\n{valid}"),
-                Some("f:5:8: `drain.rules[1].name` is `r`, as another rule is called"),
+                Some("f:5:8: `drain.rules[1].name` is `r`, which another rule already uses"),
             ),
         ];
         for (row, text, expected) in rows {

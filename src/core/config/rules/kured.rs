@@ -1,4 +1,4 @@
-//! What `[kured]` must hold.
+//! Validation rules for `[kured]`.
 
 use super::super::Settings;
 use super::{Violations, path};
@@ -8,7 +8,7 @@ pub(super) fn hosts(s: &Settings) -> Violations {
     hosts
         .filter(|(_, host)| !is_host(host))
         .map(|(index, host)| {
-            (path(&["kured", "hosts", &index.to_string()]), format!("is `{host}`, which is no host name"))
+            (path(&["kured", "hosts", &index.to_string()]), format!("is `{host}`, which is not a valid host name"))
         })
         .collect()
 }
@@ -18,23 +18,23 @@ pub(super) fn prometheus(s: &Settings) -> Violations {
     problem.map(|problem| (path(&["kured", "prometheus"]), problem)).into_iter().collect()
 }
 
-/// What is odd about the URL of a Prometheus. What may be a secret is not repeated.
+/// Returns the problem with a Prometheus URL, if any. A URL that might contain credentials is not echoed.
 pub(super) fn url_problem(url: &str) -> Option<String> {
     if url.is_empty() {
         return None;
     }
     if url.contains('@') {
-        return Some("has a user or password in it, or something else before an `@`".to_owned());
+        return Some("contains `@`, but credentials in the URL are not allowed".to_owned());
     }
     let Some(rest) = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://")) else {
-        return Some(format!("is `{url}`, wanted http:// or https:// before the host"));
+        return Some(format!("is `{url}`, expected http:// or https:// before the host"));
     };
     if rest.contains(['?', '#']) || url.contains(char::is_whitespace) {
-        return Some(format!("is `{url}`, wanted neither query nor blanks"));
+        return Some(format!("is `{url}`, expected no query, fragment or whitespace"));
     }
     let authority = rest.split('/').next().unwrap_or_default();
     let (host, port) = match authority.rsplit_once(':') {
-        // An address of IPv6 without a port.
+        // An IPv6 address without a port.
         Some(_) if authority.ends_with(']') => (authority, None),
         Some((host, port)) => (host, Some(port)),
         None => (authority, None),
@@ -44,10 +44,10 @@ pub(super) fn url_problem(url: &str) -> Option<String> {
         .and_then(|host| host.strip_suffix(']'))
         .is_some_and(|host| host.parse::<core::net::Ipv6Addr>().is_ok());
     let fits = (is_ipv6 || is_host(host)) && port.is_none_or(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
-    (!fits).then(|| format!("is `{url}`, in which `{authority}` is no host and port"))
+    (!fits).then(|| format!("is `{url}`, but `{authority}` is not a valid host and port"))
 }
 
-/// A name, or an address of IPv4: nothing around it.
+/// Whether this is a bare host name or IPv4 address.
 fn is_host(host: &str) -> bool {
     let part = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');
     host.len() <= 253 && host.trim_end_matches('.').split('.').all(part)
@@ -73,7 +73,7 @@ mod tests {
         for (host, valid) in rows {
             let got = Settings::parse(&format!("[kured]\nhosts = [\"maint\", \"{host}\"]"), "f");
             let first = got.map_err(|errors| errors.lines()[0].clone());
-            let expected = format!("f:2:19: `kured.hosts.1` is `{host}`, which is no host name");
+            let expected = format!("f:2:19: `kured.hosts.1` is `{host}`, which is not a valid host name");
             let expected = expected.replace(".1`", "[1]`");
             assert_eq!(first.err(), (!valid).then_some(expected), "{host}");
         }
@@ -87,13 +87,19 @@ mod tests {
             ("https://prometheus.example.org/prefix/", None),
             ("http://[fd00::1]:9090", None),
             ("http://[fd00::1]", None),
-            ("http://user:pass@prometheus:9090", Some("has a user or password in it")),
-            ("ftp://prometheus", Some("is `ftp://prometheus`, wanted http:// or https://")),
-            ("prometheus:9090", Some("is `prometheus:9090`, wanted http:// or https://")),
-            ("http://", Some("is `http://`, in which `` is no host and port")),
-            ("http://prometheus:99999", Some("is `http://prometheus:99999`, in which `prometheus:99999` is no host")),
-            ("http://prometheus:9090/?x=1", Some("is `http://prometheus:9090/?x=1`, wanted neither query nor blanks")),
-            ("http://prome theus", Some("is `http://prome theus`, wanted neither query nor blanks")),
+            ("http://user:pass@prometheus:9090", Some("contains `@`, but credentials")),
+            ("ftp://prometheus", Some("is `ftp://prometheus`, expected http:// or https://")),
+            ("prometheus:9090", Some("is `prometheus:9090`, expected http:// or https://")),
+            ("http://", Some("is `http://`, but `` is not a valid host and port")),
+            (
+                "http://prometheus:99999",
+                Some("is `http://prometheus:99999`, but `prometheus:99999` is not a valid host"),
+            ),
+            (
+                "http://prometheus:9090/?x=1",
+                Some("is `http://prometheus:9090/?x=1`, expected no query, fragment or whitespace"),
+            ),
+            ("http://prome theus", Some("is `http://prome theus`, expected no query, fragment or whitespace")),
         ];
         for (url, expected) in rows {
             let got = Settings::parse(&format!("kured.prometheus = \"{url}\""), "f");

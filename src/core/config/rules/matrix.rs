@@ -1,11 +1,11 @@
-//! What `[matrix]` must hold.
+//! Validation rules for `[matrix]`.
 
 use super::super::Settings;
 use super::{Violations, path};
 use crate::matrix::Probe;
 use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 
-/// The oldest answer that may stand for a pair, in seconds.
+/// The maximum age of a probe result for a path, in seconds.
 const MAX_PERIOD_SECONDS: i64 = 600;
 
 pub(super) fn period(s: &Settings) -> Violations {
@@ -13,7 +13,7 @@ pub(super) fn period(s: &Settings) -> Violations {
     if (MIN_PERIOD_SECONDS..=MAX_PERIOD_SECONDS).contains(&seconds) {
         return Violations::new();
     }
-    let problem = format!("is {seconds}, wanted {MIN_PERIOD_SECONDS} to {MAX_PERIOD_SECONDS}");
+    let problem = format!("is {seconds}, expected {MIN_PERIOD_SECONDS} to {MAX_PERIOD_SECONDS}");
     vec![(path(&["matrix", "pod_log_period_seconds"]), problem)]
 }
 
@@ -21,7 +21,7 @@ pub(super) fn deadlines(s: &Settings) -> Violations {
     let run = &s.run;
     let sweep = s.matrix.pod_log_period_seconds.saturating_add(run.sweep_interval_seconds);
     [
-        // A leader on the target waits once, hands over, and the next one waits again.
+        // A leader on the target waits for one sweep and hands over. The next leader then waits for another.
         ("start_timeout_seconds", run.start_timeout_seconds, sweep.saturating_mul(2)),
         ("handover_timeout_seconds", run.handover_timeout_seconds, sweep),
         ("verify_timeout_seconds", run.verify_timeout_seconds, sweep.saturating_mul(run.sweeps.saturating_add(1))),

@@ -1,9 +1,9 @@
-//! What `[[windows]]` must hold.
+//! Validation rules for `[[windows]]`.
 
 use super::super::{Settings, Window, WindowDuration};
 use super::{Violations, is_dns_label, path};
 
-/// Every window for which `problem` has something to say of its `key`.
+/// Applies `problem` to every window and reports the results under `key`.
 fn check_windows<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Window) -> Option<String>) -> Violations {
     let windows = s.windows.iter().enumerate();
     windows
@@ -16,23 +16,25 @@ pub(super) fn names(s: &Settings) -> Violations {
         let name = &window.name;
         let taken = s.windows.iter().take(index).any(|other| other.name == *name);
         match (is_dns_label(name), taken) {
-            (false, _) => Some(format!("is `{name}`, which is no kebab-case name of up to 63 characters")),
-            (true, true) => Some(format!("is `{name}`, as another window is called")),
+            (false, _) => Some(format!("is `{name}`, which is not a kebab-case name of up to 63 characters")),
+            (true, true) => Some(format!("is `{name}`, which another window already uses")),
             (true, false) => None,
         }
     })
 }
 
 pub(super) fn days(s: &Settings) -> Violations {
-    check_windows(s, "days", |_, window| window.days.is_empty().then(|| "is empty: it would never open".to_owned()))
+    check_windows(s, "days", |_, window| {
+        window.days.is_empty().then(|| "is empty, so the window would never open".to_owned())
+    })
 }
 
 pub(super) fn ends(s: &Settings) -> Violations {
     check_windows(s, "end", |_, window| match (&window.duration, &window.end) {
-        (None, None) => Some("is missing, and so is `duration`".to_owned()),
-        (Some(_), Some(_)) => Some("is set beside `duration`: one of them must go".to_owned()),
+        (None, None) => Some("is missing: set `end` or `duration`".to_owned()),
+        (Some(_), Some(_)) => Some("conflicts with `duration`: set only one of them".to_owned()),
         (None, Some(end)) if *end == window.start => {
-            Some(format!("is {end} like `start`: write `duration = \"24h\"` for a whole day"))
+            Some(format!("is {end}, the same as `start`: use `duration = \"24h\"` for a full day"))
         }
         _ => None,
     })
@@ -42,11 +44,11 @@ pub(super) fn durations(s: &Settings) -> Violations {
     check_windows(s, "duration", |_, window| {
         let duration = window.duration?;
         let fits = duration >= WindowDuration::from_minutes(1) && duration <= Window::MAX_DURATION;
-        (!fits).then(|| format!("is {duration}, wanted 1m to {}", Window::MAX_DURATION))
+        (!fits).then(|| format!("is {duration}, expected 1m to {}", Window::MAX_DURATION))
     })
 }
 
-/// Windows that touch add up; where all of them together are too short, none ever has room.
+/// Adjacent windows add up, so this rule fails only if all windows together are shorter than one run.
 pub(super) fn total_duration(s: &Settings) -> Violations {
     let Some(durations) = s.windows.iter().map(Window::nominal_duration).collect::<Option<Vec<_>>>() else {
         return Violations::new();
@@ -59,7 +61,7 @@ pub(super) fn total_duration(s: &Settings) -> Violations {
     check_windows(s, "start", |index, _| {
         let short = index == 0 && together < expected;
         let all = WindowDuration::from_minutes(together / 60);
-        short.then(|| format!("begins a window of {all}, and `expected_duration_seconds` is {expected}"))
+        short.then(|| format!("starts a window of only {all}, but `expected_duration_seconds` is {expected}"))
     })
 }
 
@@ -77,19 +79,19 @@ mod tests {
         let rows: &[(String, Option<&str>)] = &[
             (night.to_owned(), None),
             (with("fri", "mon\", \"sun"), None),
-            (with("\"fri\"", ""), Some("`windows[0].days` is empty: it would never open")),
-            (with("\"night", "\"Night"), Some("`windows[0].name` is `Night`, which is no kebab-case name")),
-            (with("\"night", "\""), Some("`windows[0].name` is ``, which is no kebab-case name")),
+            (with("\"fri\"", ""), Some("`windows[0].days` is empty, so the window would never open")),
+            (with("\"night", "\"Night"), Some("`windows[0].name` is `Night`, which is not a kebab-case name")),
+            (with("\"night", "\""), Some("`windows[0].name` is ``, which is not a kebab-case name")),
             (
                 format!("{night}, {}", with("22:00", "23:00")),
-                Some("`windows[1].name` is `night`, as another window is"),
+                Some("`windows[1].name` is `night`, which another window already uses"),
             ),
             (with("6h", "30m"), None),
             (
                 with("6h", "29m"),
-                Some("`windows[0].start` begins a window of 29m, and `expected_duration_seconds` is 1800"),
+                Some("`windows[0].start` starts a window of only 29m, but `expected_duration_seconds` is 1800"),
             ),
-            // Two that touch have room together.
+            // Two adjacent windows are long enough together.
             (
                 format!(
                     "{}, {}",
@@ -99,14 +101,14 @@ mod tests {
                 None,
             ),
             (with("6h", "7d"), None),
-            (with("6h", "7d1m"), Some("`windows[0].duration` is 168h1m, wanted 1m to 168h")),
-            (with("6h", "0m"), Some("`windows[0].duration` is 0m, wanted 1m to 168h")),
+            (with("6h", "7d1m"), Some("`windows[0].duration` is 168h1m, expected 1m to 168h")),
+            (with("6h", "0m"), Some("`windows[0].duration` is 0m, expected 1m to 168h")),
             (with("6h", "-6h"), Some("`windows[0].duration` is ")),
             (with("duration = \"6h\"", "end = \"04:00\""), None),
             (with("duration = \"6h\"", "end = \"21:59\""), None),
-            (with("duration = \"6h\"", "end = \"22:00\""), Some("`windows[0].end` is 22:00 like `start`")),
-            (with("duration = \"6h\", ", ""), Some("`windows[0].end` is missing, and so is `duration`")),
-            (with("duration", "end = \"04:00\", duration"), Some("`windows[0].end` is set beside `duration`")),
+            (with("duration = \"6h\"", "end = \"22:00\""), Some("`windows[0].end` is 22:00, the same as `start`")),
+            (with("duration = \"6h\", ", ""), Some("`windows[0].end` is missing: set `end` or `duration`")),
+            (with("duration", "end = \"04:00\", duration"), Some("`windows[0].end` conflicts with `duration`")),
         ];
         for (text, expected) in rows {
             let got = Settings::parse(&format!("windows = [{text}]"), "f");

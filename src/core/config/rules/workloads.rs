@@ -1,4 +1,4 @@
-//! What `[workloads]` and `[[databases]]` must hold.
+//! Validation rules for `[workloads]` and `[[databases]]`.
 
 use super::super::Settings;
 use super::{Violations, is_dns_label, path};
@@ -7,7 +7,7 @@ pub(super) fn databases(s: &Settings) -> Violations {
     let mut violations = Violations::new();
     for (index, database) in s.databases.iter().enumerate() {
         for (key, wrong, problem) in [
-            ("namespace", !is_dns_label(&database.namespace), "is no namespace"),
+            ("namespace", !is_dns_label(&database.namespace), "is not a valid namespace"),
             ("pods", database.pods.is_empty(), "is empty"),
             ("instances", database.instances == 0, "is 0"),
         ] {

@@ -1,4 +1,4 @@
-//! What budgets allow, row by row in the order of the API server.
+//! Tests of the budget checks, in the API server's order.
 
 use serde_json::{Value, json};
 
@@ -18,9 +18,9 @@ fn with(mut over: Value, more: Value) -> Value {
 fn describe_check(pod: Value, budgets: Vec<Value>) -> String {
     let cluster = Cluster { pods: vec![pod_document("web-0", pod)], budgets, ..Cluster::default() };
     with_view(&cluster.facts(now()), &settings(""), now(), |view| match check_eviction(&view.entries[0]) {
-        EvictionCheck::Unrestricted => "unasked".to_owned(),
+        EvictionCheck::Unrestricted => "unrestricted".to_owned(),
         EvictionCheck::Unhealthy => "unhealthy".to_owned(),
-        EvictionCheck::UsesBudget => "takes".to_owned(),
+        EvictionCheck::UsesBudget => "uses budget".to_owned(),
         EvictionCheck::Refused(why) => format!("no: {}: {}", why.summary(), why.detail()),
     })
 }
@@ -40,79 +40,94 @@ fn checks_budgets_in_the_api_servers_order() {
             budget_document("all", json!({"spec": {"selector": {"matchLabels": null}}})),
         ]
     };
-    let blocked = "no: is blocked by budget shop/web: which needs 2 healthy pods and has 2";
+    let blocked = "no: is blocked by budget shop/web: it needs 2 healthy pods and has 2";
     let phase = |phase: &str| json!({"status": {"phase": phase}});
     let rows: Vec<(&str, Value, Vec<Value>, &str)> = vec![
-        ("no budget", json!({}), vec![], "unasked"),
-        ("another's budget", json!({}), one(json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}})), "unasked"),
-        ("another namespace's", json!({}), one(json!({"metadata": {"namespace": "other"}})), "unasked"),
-        ("allows one", json!({}), one(json!({})), "takes"),
+        ("no budget", json!({}), vec![], "unrestricted"),
+        (
+            "another's budget",
+            json!({}),
+            one(json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}})),
+            "unrestricted",
+        ),
+        ("another namespace's", json!({}), one(json!({"metadata": {"namespace": "other"}})), "unrestricted"),
+        ("allows one", json!({}), one(json!({})), "uses budget"),
         ("allows none", json!({}), one(none()), blocked),
         (
-            "wants all of them, by its operator",
+            "requires all pods, owned by an operator",
             json!({}),
             one(with(status(0, 1, 1, 1), json!({"metadata": {"labels": {"cnpg.io/cluster": "db"}}}))),
-            "no: is blocked by budget shop/web: which needs 1 healthy pods and has 1; CloudNativePG lifts it by itself",
+            "no: is blocked by budget shop/web: it needs 1 healthy pod and has 1; CloudNativePG relaxes it \
+             automatically",
         ),
         (
-            "wants all of them, by the operator of its pods",
+            "requires all pods, which an operator owns",
             json!({"metadata": {"labels": {"strimzi.io/cluster": "k"}}}),
             one(status(0, 3, 3, 3)),
-            "no: is blocked by budget shop/web: which needs 3 healthy pods and has 3; Strimzi lifts it by itself",
+            "no: is blocked by budget shop/web: it needs 3 healthy pods and has 3; Strimzi relaxes it automatically",
         ),
         (
-            "lacks a healthy one, whoever made it",
+            "lacks a healthy pod, owned by an operator",
             json!({}),
             one(with(none(), json!({"metadata": {"labels": {"cnpg.io/cluster": "db"}}}))),
             blocked,
         ),
-        ("pending", phase("Pending"), one(none()), "unasked"),
-        ("finished", phase("Succeeded"), one(none()), "unasked"),
-        ("failed", phase("Failed"), one(none()), "unasked"),
-        ("phase unknown is asked", phase("Unknown"), one(none()), blocked),
-        ("ending", json!({"metadata": {"deletionTimestamp": "2026-11-30T01:00:30Z"}}), one(none()), "unasked"),
+        ("pending", phase("Pending"), one(none()), "unrestricted"),
+        ("finished", phase("Succeeded"), one(none()), "unrestricted"),
+        ("failed", phase("Failed"), one(none()), "unrestricted"),
+        ("phase Unknown is checked", phase("Unknown"), one(none()), blocked),
+        (
+            "terminating",
+            json!({"metadata": {"deletionTimestamp": "2026-11-30T01:00:30Z"}}),
+            one(none()),
+            "unrestricted",
+        ),
         (
             "two budgets",
             json!({}),
             two(),
-            "no: is blocked by more than one budget (shop/web, shop/all): the API server refuses every eviction then",
+            "no: is blocked by more than one budget (shop/web, shop/all): the API server refuses to evict such \
+             a pod",
         ),
-        ("two budgets, pending", phase("Pending"), two(), "unasked"),
+        ("two budgets, pending", phase("Pending"), two(), "unrestricted"),
         (
             "not observed",
             json!({}),
             one(stale.clone()),
-            "no: is blocked by budget shop/web: which was changed and is not computed yet",
+            "no: is blocked by budget shop/web: its status is not up to date yet",
         ),
         (
             "cannot be computed",
             json!({}),
             one(with(none(), sync.clone())),
-            "no: is blocked by budget shop/web: which cannot be computed: foos.example.com does not implement the scale subresource",
+            "no: is blocked by budget shop/web: its status cannot be computed: foos.example.com does not \
+             implement the scale subresource",
         ),
         (
             "never computed, and never changed",
             json!({}),
             one(with(with(none(), sync.clone()), json!({"status": {"observedGeneration": 0}}))),
-            "no: is blocked by budget shop/web: which cannot be computed: foos.example.com does not implement the scale subresource",
+            "no: is blocked by budget shop/web: its status cannot be computed: foos.example.com does not \
+             implement the scale subresource",
         ),
         (
             "could not be computed before it was changed",
             json!({}),
             one(with(with(none(), sync), stale.clone())),
-            "no: is blocked by budget shop/web: which was changed and is not computed yet; before that it could not be computed: foos.example.com does not implement the scale subresource",
+            "no: is blocked by budget shop/web: its status is not up to date yet, and the last sync failed: \
+             foos.example.com does not implement the scale subresource",
         ),
         (
             "too many disrupted",
             json!({}),
             one(json!({"status": {"disruptedPods": many}})),
-            "no: is blocked by budget shop/web: which counts more than 2000 evicted pods",
+            "no: is blocked by budget shop/web: it lists more than 2000 disrupted pods",
         ),
         (
             "2000 are not too many",
             json!({}),
             one(json!({"status": {"disruptedPods": {"p": "2026-11-30T00:00:00Z"}}})),
-            "takes",
+            "uses budget",
         ),
         ("not Ready, enough are healthy", unready(), one(none()), "unhealthy"),
         ("not Ready, and the status is old", unready(), one(with(none(), stale)), "unhealthy"),
@@ -120,13 +135,13 @@ fn checks_budgets_in_the_api_servers_order() {
             "not Ready, too few are healthy",
             unready(),
             one(status(0, 1, 2, 3)),
-            "no: is blocked by budget shop/web: which needs 2 healthy pods and has 1",
+            "no: is blocked by budget shop/web: it needs 2 healthy pods and has 1",
         ),
         (
             "not Ready, none is wanted",
             unready(),
             one(status(0, 0, 0, 3)),
-            "no: is blocked by budget shop/web: which needs 0 healthy pods and has 0",
+            "no: is blocked by budget shop/web: it needs 0 healthy pods and has 0",
         ),
         ("not Ready, always", unready(), one(with(status(0, 0, 2, 3), policy("AlwaysAllow"))), "unhealthy"),
         ("Ready, always", json!({}), one(with(none(), policy("AlwaysAllow"))), blocked),
@@ -134,22 +149,23 @@ fn checks_budgets_in_the_api_servers_order() {
             "not Ready, unknown policy, though it allows one",
             unready(),
             one(policy("Sometimes")),
-            "no: is blocked by budget shop/web: which says `Sometimes` of pods that are not Ready, and that is not known here",
+            "no: is blocked by budget shop/web: it has the unknown unhealthyPodEvictionPolicy `Sometimes`",
         ),
-        ("Ready, unknown policy", json!({}), one(policy("Sometimes")), "takes"),
+        ("Ready, unknown policy", json!({}), one(policy("Sometimes")), "uses budget"),
         (
-            "a budget that is not understood",
+            "a malformed budget",
             json!({}),
             one(json!({"status": {"disruptionsAllowed": "1"}})),
-            "no: waits: its budgets are not known: PodDisruptionBudget shop/web: status.disruptionsAllowed is text, wanted a whole number",
+            "no: is waiting because its budgets are unknown: PodDisruptionBudget shop/web: \
+             status.disruptionsAllowed is a string, expected an integer",
         ),
         (
-            "one of another namespace that is not understood",
+            "a malformed budget in another namespace",
             json!({}),
             one(json!({"metadata": {"namespace": "other"}, "status": {"disruptionsAllowed": "1"}})),
-            "unasked",
+            "unrestricted",
         ),
-        ("not understood, pending", phase("Pending"), one(json!({"status": {"disruptionsAllowed": "1"}})), "unasked"),
+        ("malformed, pending", phase("Pending"), one(json!({"status": {"disruptionsAllowed": "1"}})), "unrestricted"),
     ];
     for (row, pod, budgets, expected) in rows {
         assert_eq!(describe_check(pod, budgets), expected, "{row}");
@@ -163,15 +179,15 @@ fn unreadable_budgets_block_all_evictions() {
     let failed = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
     let rows = [
         ("failed", failed, "403"),
-        ("absent", Observation::Absent { at: now() }, "the API does not have them"),
-        ("not asked", Observation::NotAsked, "nobody asked"),
-        ("old", cluster.facts(now()).pod_disruption_budgets, "the last answer is 31 s old"),
+        ("absent", Observation::Absent { at: now() }, "the API server does not serve this kind"),
+        ("not requested", Observation::NotAsked, "not requested"),
+        ("old", cluster.facts(now()).pod_disruption_budgets, "the last response is 31s old"),
     ];
     for (row, budgets, expected) in rows {
         let mut facts = cluster.facts(later);
         facts.pod_disruption_budgets = budgets;
         let found = with_view(&facts, &settings(""), later, |view| check_eviction(&view.entries[0]));
-        let expected = Refusal::Unknown(format!("PodDisruptionBudgets could not be read: {expected}"));
+        let expected = Refusal::Unknown(format!("cannot read PodDisruptionBudgets: {expected}"));
         assert_eq!(found, EvictionCheck::Refused(expected), "{row}");
     }
 }
@@ -201,81 +217,94 @@ fn each_budget_has_a_verdict_and_a_remedy() {
     let selects = |labels: Value, over: Value| one(with(over, json!({"spec": {"selector": {"matchLabels": labels}}})));
     let sync = json!({"status": {"disruptionsAllowed": 0, "conditions": [{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "no scale"}]}});
     let rows: Vec<(&str, Vec<Value>, Vec<Value>, &str)> = vec![
-        ("one at a time", web(3), one(json!({})), "waves (3): 3 here, 1 may go at a time | "),
-        ("two at a time", web(3), one(status(2, 5, 3, 5)), "waves (2): 3 here, 2 may go at a time | "),
-        ("enough", web(2), one(status(2, 5, 3, 5)), "waves (1): 2 here, 2 may go at a time | "),
+        ("one at a time", web(3), one(json!({})), "waves (3): 3 pods on this node, 1 at a time | "),
+        ("two at a time", web(3), one(status(2, 5, 3, 5)), "waves (2): 3 pods on this node, 2 at a time | "),
+        ("enough", web(2), one(status(2, 5, 3, 5)), "waves (1): 2 pods on this node, 2 at a time | "),
         (
             "one replica, minAvailable 1",
             web(1),
             says(json!({"minAvailable": 1}), status(0, 1, 1, 1)),
-            "permanent (-): it wants all 1 pods healthy at any time | scale its workload to 2, say maxUnavailable: 1 (a short time without), or restart it elsewhere: kubectl -n shop rollout restart, once the node is cordoned",
+            "permanent (-): it requires all of its pods (1) to be healthy | scale the workload to 2, set \
+             maxUnavailable: 1 (causes brief downtime), or move the pod after the cordon: kubectl -n shop \
+             rollout restart",
         ),
         (
             "minAvailable 100%",
             web(1),
             says(json!({"minAvailable": "100%"}), status(0, 3, 3, 3)),
-            "permanent (-): it wants all 3 pods healthy at any time | it says minAvailable 100% of 3: say maxUnavailable: 1, or scale its workload up",
+            "permanent (-): it requires all of its pods (3) to be healthy | minAvailable is 100% with 3 pods: \
+             set maxUnavailable: 1, or scale the workload up",
         ),
         (
             "maxUnavailable 0",
             web(1),
             says(json!({"maxUnavailable": 0}), status(0, 3, 3, 3)),
-            "permanent (-): it wants all 3 pods healthy at any time | it says maxUnavailable 0: say 1, or take the budget away for the night",
+            "permanent (-): it requires all of its pods (3) to be healthy | maxUnavailable is 0: set it to 1, \
+             or remove the budget during the maintenance",
         ),
         (
             "cannot be computed",
             web(1),
             one(sync.clone()),
-            "permanent (-): cannot be computed: no scale | its pods' owner has no scale subresource: use minAvailable with a whole number",
+            "permanent (-): its status cannot be computed: no scale | the pods' owner has no scale subresource: \
+             use an integer minAvailable",
         ),
         (
             "never computed, and never changed",
             web(1),
             one(with(sync.clone(), json!({"status": {"observedGeneration": null}}))),
-            "permanent (-): cannot be computed: no scale | its pods' owner has no scale subresource: use minAvailable with a whole number",
+            "permanent (-): its status cannot be computed: no scale | the pods' owner has no scale subresource: \
+             use an integer minAvailable",
         ),
         (
             "changed since it could not be computed",
             web(1),
             one(with(sync, json!({"metadata": {"generation": 2}}))),
-            "now (-): was changed and is not computed yet; before that it could not be computed: no scale | it is looked at again; whether it can be computed now is known once its controller has tried",
+            "now (-): its status is not up to date yet, and the last sync failed: no scale | maint checks it \
+             again after the disruption controller has synced it",
         ),
         (
-            "sick elsewhere",
+            "unhealthy elsewhere",
             web(1),
             one(status(0, 2, 2, 3)),
-            "now (-): 1 of its 3 pods are not healthy, and it needs 2 | it lets go again once they are",
+            "now (-): 1 of 3 pods unhealthy, and it needs 2 healthy | it allows evictions again when the pods \
+             recover",
         ),
         (
-            "sick here",
+            "unhealthy here",
             unhealthy(),
             one(status(0, 1, 2, 3)),
-            "now (-): 2 of its 3 pods are not healthy, and it needs 2; not Ready here: shop/web-1 | it lets go again once they are",
+            "now (-): 2 of 3 pods unhealthy, and it needs 2 healthy; not Ready on this node: shop/web-1 | it \
+             allows evictions again when the pods recover",
         ),
-        ("counts none yet", web(1), one(status(0, 0, 0, 0)), "now (-): it counts no pods yet | "),
+        ("counts none yet", web(1), one(status(0, 0, 0, 0)), "now (-): it does not count any pods yet | "),
         (
             "not observed",
             web(1),
             one(json!({"metadata": {"generation": 2}})),
-            "now (-): was changed and is not computed yet | ",
+            "now (-): its status is not up to date yet | ",
         ),
         (
             "only unready ones",
             vec![pod_document("web-1", unready())],
             one(status(0, 2, 2, 3)),
-            "free (0): no pod here takes one of what it allows | ",
+            "free (0): no pod on this node counts against it | ",
         ),
         (
             "a database's primary is waited for",
             cnpg(),
             selects(json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}), status(0, 1, 1, 1)),
-            "now (-): it keeps the primary until that has moved; CloudNativePG lifts it by itself | the operator moves the primary to another node once this one is cordoned; a cluster of one instance never goes: set nodeMaintenanceWindow inProgress with reusePVC, or enablePDB: false",
+            "now (-): it protects the primary until the switchover; CloudNativePG relaxes it automatically | \
+             the operator moves the primary after the cordon; for a single-instance cluster, set \
+             nodeMaintenanceWindow inProgress with reusePVC, or enablePDB: false",
         ),
         (
             "an instance manager is waited for",
             longhorn(),
             selects(json!({"longhorn.io/component": "instance-manager"}), status(0, 1, 1, 1)),
-            "now (-): it keeps all of them for now; Longhorn lifts it by itself | Longhorn lifts it when no volume needs this node any more; see its setting node-drain-policy where a volume has its last copy here",
+            "now (-): it currently protects all of its pods; Longhorn relaxes it automatically | Longhorn \
+             removes the budget when no volume needs this node; if a volume's last replica is here, see \
+             Longhorn's node-drain-policy setting",
         ),
         ("no pod of it here", web(1), selects(json!({"app": "db"}), json!({})), ""),
     ];

@@ -1,4 +1,4 @@
-//! Who is asked next and who waits for what, row by row.
+//! Tests of which pods are evicted next and what the others wait for.
 
 use jiff::SignedDuration;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use crate::config::Settings;
 
 mod rescheduled;
 
-/// The names that are asked, then who waits for what.
+/// Formats the evicted pods, then what each other pod waits for.
 fn describe(found: &DrainStep) -> String {
     let evicted: Vec<&str> = found.send.iter().map(|one| one.name.as_str()).collect();
     let waits = found
@@ -53,7 +53,7 @@ fn terminating(name: &str, seconds: i64) -> Value {
 }
 
 fn result_for(found: &DrainStep, name: &str, response: EvictionResponse, seconds: i64) -> EvictionResult {
-    let eviction = found.send.iter().find(|one| one.name == name).expect("it was asked").clone();
+    let eviction = found.send.iter().find(|one| one.name == name).expect("an eviction was sent").clone();
     EvictionResult { eviction, response, at: later(seconds) }
 }
 
@@ -84,27 +84,94 @@ fn selects_evictions_and_wait_reasons() {
         )
     };
     let database = |name: &str, cluster: &str| labelled(name, json!({"cnpg.io/cluster": cluster}));
-    let blocked = "is blocked by budget shop/web: which needs 2 healthy pods and has 2";
+    let blocked = "is blocked by budget shop/web: it needs 2 healthy pods and has 2";
     let rows: Vec<(&str, Cluster, String)> = vec![
-        ("nobody", cluster(vec![daemon(), skip()], vec![]), "[] ".into()),
+        ("nothing to evict", cluster(vec![daemon(), skip()], vec![]), "[] ".into()),
         ("all at once without a budget", cluster(vec![web("a"), web("b"), web("c")], vec![]), "[a b c] ".into()),
-        ("as many as the budget allows", cluster(vec![web("a"), web("b")], vec![budget_document("web", json!({}))]), "[a] b waits for its turn in budget shop/web".into()),
+        (
+            "as many as the budget allows",
+            cluster(vec![web("a"), web("b")], vec![budget_document("web", json!({}))]),
+            "[a] b waits for its turn in budget shop/web".into(),
+        ),
         ("none that must be refused", cluster(vec![web("a"), other("b")], none()), format!("[b] a {blocked}")),
-        ("not while the budget is being processed", cluster(vec![web("a")], vec![budget_document("web", json!({"metadata": {"generation": 2}}))]), "[] a is blocked by budget shop/web: which was changed and is not computed yet".into()),
-        ("one that ends", cluster(vec![terminating("a", 20), web("b")], vec![]), "[b] a is ending, due 2026-11-30T01:00:20Z".into()),
-        ("one on another node is none of ours", cluster(vec![pod_document("a", json!({"spec": {"nodeName": "n2"}})), web("b")], vec![]), "[b] ".into()),
-        ("critical ones wait for the others", cluster(vec![critical("dns"), web("a")], vec![]), "[a] dns waits for the pods before it (ordinary)".into()),
-        ("also while those are ending", cluster(vec![critical("dns"), terminating("a", 20)], vec![]), "[] a is ending, due 2026-11-30T01:00:20Z; dns waits for the pods before it (ordinary)".into()),
-        ("but not while only a budget holds them", cluster(vec![critical("dns"), web("a")], none()), "[dns] a ".to_owned() + blocked),
-        ("storage comes after that", cluster(vec![storage(), critical("dns")], vec![]), "[dns] im waits for the pods before it (critical)".into()),
-        ("our own pod comes last, whatever holds the others", cluster(vec![own(), web("a")], none()), format!("[] a {blocked}; maint-0 waits for the pods before it (ordinary)")),
-        ("our own pod, alone", cluster(vec![own(), daemon()], vec![]), "[maint-0] ".into()),
-        ("one that never goes does not hold the others of its wave", cluster(vec![bare(), web("a")], vec![]), "[a] bare is not evicted: it has no controller, so nothing would bring it back".into()),
-        ("but those after it", cluster(vec![bare(), critical("dns")], vec![]), "[] bare is not evicted: it has no controller, so nothing would bring it back; dns waits for the pods before it (ordinary)".into()),
-        ("a job that is left to finish", cluster(vec![job(), web("a")], vec![]), "[a] job is left to finish by itself".into()),
-        ("lower priorities first", cluster(vec![pod_document("a", json!({"spec": {"priority": 10}})), web("b")], vec![budget_document("web", json!({}))]), "[b] a waits for its turn in budget shop/web".into()),
-        ("one database cluster at a time", cluster(vec![database("x-1", "x"), database("x-2", "x"), database("y-1", "y")], vec![]), "[x-1 x-2] y-1 waits for database cluster shop/x".into()),
-        ("two budgets", cluster(vec![web("a")], vec![budget_document("web", json!({})), budget_document("web2", json!({}))]), "[] a is blocked by more than one budget (shop/web, shop/web2): the API server refuses every eviction then".into()),
+        (
+            "not while the budget is being processed",
+            cluster(vec![web("a")], vec![budget_document("web", json!({"metadata": {"generation": 2}}))]),
+            "[] a is blocked by budget shop/web: its status is not up to date yet".into(),
+        ),
+        (
+            "a terminating pod",
+            cluster(vec![terminating("a", 20), web("b")], vec![]),
+            "[b] a is ending, due 2026-11-30T01:00:20Z".into(),
+        ),
+        (
+            "a pod on another node is ignored",
+            cluster(vec![pod_document("a", json!({"spec": {"nodeName": "n2"}})), web("b")], vec![]),
+            "[b] ".into(),
+        ),
+        (
+            "critical ones wait for the others",
+            cluster(vec![critical("dns"), web("a")], vec![]),
+            "[a] dns waits for the pods before it (ordinary)".into(),
+        ),
+        (
+            "also while those are ending",
+            cluster(vec![critical("dns"), terminating("a", 20)], vec![]),
+            "[] a is ending, due 2026-11-30T01:00:20Z; dns waits for the pods before it (ordinary)".into(),
+        ),
+        (
+            "but not while only a budget holds them",
+            cluster(vec![critical("dns"), web("a")], none()),
+            "[dns] a ".to_owned() + blocked,
+        ),
+        (
+            "storage comes after that",
+            cluster(vec![storage(), critical("dns")], vec![]),
+            "[dns] im waits for the pods before it (critical)".into(),
+        ),
+        (
+            "maint's own pod is last, whatever blocks the others",
+            cluster(vec![own(), web("a")], none()),
+            format!("[] a {blocked}; maint-0 waits for the pods before it (ordinary)"),
+        ),
+        ("maint's own pod, alone", cluster(vec![own(), daemon()], vec![]), "[maint-0] ".into()),
+        (
+            "an unevictable pod does not block its own wave",
+            cluster(vec![bare(), web("a")], vec![]),
+            "[a] bare is not evicted: it has no controller and would not be recreated".into(),
+        ),
+        (
+            "an unevictable pod blocks later waves",
+            cluster(vec![bare(), critical("dns")], vec![]),
+            "[] bare is not evicted: it has no controller and would not be recreated; dns waits for the pods \
+             before it (ordinary)"
+                .into(),
+        ),
+        (
+            "a job that is left to finish",
+            cluster(vec![job(), web("a")], vec![]),
+            "[a] job is left to run to completion".into(),
+        ),
+        (
+            "lower priorities first",
+            cluster(
+                vec![pod_document("a", json!({"spec": {"priority": 10}})), web("b")],
+                vec![budget_document("web", json!({}))],
+            ),
+            "[b] a waits for its turn in budget shop/web".into(),
+        ),
+        (
+            "one database cluster at a time",
+            cluster(vec![database("x-1", "x"), database("x-2", "x"), database("y-1", "y")], vec![]),
+            "[x-1 x-2] y-1 waits for database cluster shop/x".into(),
+        ),
+        (
+            "two budgets",
+            cluster(vec![web("a")], vec![budget_document("web", json!({})), budget_document("web2", json!({}))]),
+            "[] a is blocked by more than one budget (shop/web, shop/web2): the API server refuses to evict \
+             such a pod"
+                .into(),
+        ),
     ];
     for (row, cluster, expected) in rows {
         assert_eq!(describe(&decide(&cluster, &EvictionHistory::default(), 0)), expected, "{row}");
@@ -125,35 +192,38 @@ fn reports_why_an_overdue_pod_remains() {
             finalizer.clone(),
             true,
             0,
-            "a is ending, due 2026-11-30T01:00:00Z: it has the finalizers example.com/x",
+            "a is ending, due 2026-11-30T01:00:00Z: waiting for finalizers (example.com/x)",
         ),
         (
             "a minute",
             terminating("a", 0),
             true,
             60,
-            "a is stuck: it should have ended by 2026-11-30T01:00:00Z: its containers do not end, or their volumes are not unmounted",
+            "a is stuck terminating, due 2026-11-30T01:00:00Z: its containers have not stopped, or their \
+             volumes are still mounted",
         ),
         (
             "a finalizer",
             finalizer.clone(),
             true,
             60,
-            "a is stuck: it should have ended by 2026-11-30T01:00:00Z: it has the finalizers example.com/x",
+            "a is stuck terminating, due 2026-11-30T01:00:00Z: waiting for finalizers (example.com/x)",
         ),
         (
-            "a silent kubelet",
+            "an unresponsive kubelet",
             terminating("a", 0),
             false,
             60,
-            "a is stuck: it should have ended by 2026-11-30T01:00:00Z: the node's kubelet is silent: nothing ends it, and whether it still runs is not known",
+            "a is stuck terminating, due 2026-11-30T01:00:00Z: the kubelet is not responding, so the pod might \
+             still be running",
         ),
         (
             "both",
             finalizer,
             false,
             60,
-            "a is stuck: it should have ended by 2026-11-30T01:00:00Z: it has the finalizers example.com/x, and the node's kubelet is silent: nothing ends it, and whether it still runs is not known",
+            "a is stuck terminating, due 2026-11-30T01:00:00Z: waiting for finalizers (example.com/x); the \
+             kubelet is not responding, so the pod might still be running",
         ),
     ];
     for (row, pod, ready, seconds, expected) in rows {
@@ -162,10 +232,10 @@ fn reports_why_an_overdue_pod_remains() {
         assert_eq!(describe(&found), format!("[] {expected}"), "{row}");
     }
     let found = decide(&cluster(vec![terminating("a", 20)], vec![]), &EvictionHistory::default(), 0);
-    assert_eq!(found.wake_at, Some(later(80)), "it is looked at when it would be stuck");
+    assert_eq!(found.wake_at, Some(later(80)), "re-evaluated when it would become stuck");
 }
 
-/// An answer, and whether the same is asked again so many seconds later.
+/// A response, and whether the eviction is retried after each number of seconds.
 type RetryCase = (EvictionResponse, &'static [(i64, bool)]);
 
 #[test]
@@ -234,9 +304,9 @@ fn backoff_grows_for_repeated_responses() {
             found = decide(&cluster, &history, at);
             assert_eq!(describe(&found), "[a] ", "{row}: after {wait} s");
         }
-        // Another answer begins anew.
+        // A different response starts its own backoff.
         history.record(result_for(&found, "a", EvictionResponse::UidConflict, at));
-        assert_eq!(describe(&decide(&cluster, &history, at + 1)), "[a] ", "{row}: another answer");
+        assert_eq!(describe(&decide(&cluster, &history, at + 1)), "[a] ", "{row}: a different response");
     }
 }
 
@@ -266,8 +336,8 @@ fn refused_queue_waits_until_its_budget_changes() {
     history.record(result_for(&first, "a", refused.clone(), 0));
     let held = decide(&cluster, &history, 1);
     let why = "was refused by budget web: The disruption budget web needs 2 healthy pods and has 2 currently";
-    assert_eq!(describe(&held), format!("[] a {why}; b {why}"), "the whole lane");
-    assert_eq!(held.wake_at, Some(later(5)), "and is looked at again in any case");
+    assert_eq!(describe(&held), format!("[] a {why}; b {why}"), "the entire queue");
+    assert_eq!(held.wake_at, Some(later(5)), "retried even without a change");
     cluster.budgets[0]["metadata"]["resourceVersion"] = json!("2");
     assert_eq!(describe(&decide(&cluster, &history, 1)), "[a b] ", "the budget changed");
     cluster.budgets[0]["metadata"]["resourceVersion"] = json!("1");
@@ -281,7 +351,7 @@ fn refused_queue_waits_until_its_budget_changes() {
     history.record(result_for(&first, "a", processed, 0));
     assert!(decide(&cluster, &history, 9).send.is_empty(), "the server said 10 s");
     assert_eq!(describe(&decide(&cluster, &history, 10)), "[a b] ");
-    // Another lane does not wait.
+    // Another queue does not wait.
     let mut both = cluster.clone();
     both.pods.push(labelled("c", json!({"app": "other"})));
     let mut history = EvictionHistory::default();
@@ -298,13 +368,13 @@ fn accepted_and_in_flight_evictions_count_against_the_budget() {
     history.sent(&first.send[0]);
     let flying = decide(&cluster, &history, 1);
     assert_eq!(describe(&flying), "[b] a is asked to go; c waits for its turn in budget shop/web");
-    // Accepted after the budget was read: it does not show it.
+    // The eviction was accepted after the budget was read, so the budget does not reflect it.
     history.record(result_for(&first, "a", EvictionResponse::Accepted, 1));
     assert_eq!(
         describe(&decide(&cluster, &history, 1)),
         "[b] a was asked to go; c waits for its turn in budget shop/web"
     );
-    // Read since: what it allows now is what is left.
+    // The budget was read again, so its status is current.
     assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was asked to go");
     history.sent(&first.send[1]);
     history.not_sent(&first.send[1]);
@@ -342,12 +412,13 @@ fn evicts_stateful_set_pods_one_at_a_time() {
         (
             "all Ready",
             with(both(), set(3, 3, "1")),
-            "[db-0] db-1 waits for StatefulSet db: another pod of it goes first",
+            "[db-0] db-1 waits for StatefulSet db: another of its pods is evicted first",
         ),
         (
             "one ends",
             with(first_ends, set(3, 2, "1")),
-            "[] db-0 is ending, due 2026-11-30T01:00:30Z; db-1 waits for StatefulSet db: another pod of it goes first",
+            "[] db-0 is ending, due 2026-11-30T01:00:30Z; db-1 waits for StatefulSet db: another of its pods is \
+             evicted first",
         ),
         (
             "the first is not Ready elsewhere yet",
@@ -366,12 +437,16 @@ fn evicts_stateful_set_pods_one_at_a_time() {
             with(vec![of_kruise("db", 1)], vec![]),
             "[] db-1 waits for StatefulSet db: it could not be read",
         ),
-        ("it was deleted", with(both(), vec![]), "[db-0] db-1 waits for StatefulSet db: another pod of it goes first"),
+        (
+            "it was deleted",
+            with(both(), vec![]),
+            "[db-0] db-1 waits for StatefulSet db: another of its pods is evicted first",
+        ),
     ];
     for (row, cluster, expected) in rows {
         assert_eq!(describe(&decide(&cluster, &EvictionHistory::default(), 0)), expected, "{row}");
     }
-    // The status is that of before the eviction: the pod that is gone counts as Ready still.
+    // The status predates the eviction, so it still counts the deleted pod as Ready.
     let mut history = EvictionHistory::default();
     let first = decide(&with(both(), set(3, 3, "1")), &history, 0);
     history.record(result_for(&first, "db-0", EvictionResponse::Accepted, 0));
@@ -381,20 +456,20 @@ fn evicts_stateful_set_pods_one_at_a_time() {
         "[] db-1 waits for StatefulSet db: its status is older than the last eviction"
     );
     assert_eq!(describe(&decide(&with(vec![stateful_pod("db", 1)], set(3, 3, "4")), &history, 9)), "[db-1] ");
-    // An answer that says nothing: it may have gone, until a newer list says otherwise.
+    // After an inconclusive response, the pod counts as possibly evicted until a newer list shows otherwise.
     let mut history = EvictionHistory::default();
     history.record(result_for(&first, "db-0", EvictionResponse::Transient { message: "reset".to_owned() }, 1));
     assert_eq!(
         describe(&decide(&with(both(), set(3, 3, "1")), &history, 1)),
-        "[] db-0 was not evicted: reset; db-1 waits for StatefulSet db: another pod of it goes first"
+        "[] db-0 was not evicted: reset; db-1 waits for StatefulSet db: another of its pods is evicted first"
     );
-    // A rule lets them go together.
+    // A `force` rule evicts the pods together.
     let force = settings("[[drain.rules]]\nname = \"db\"\npods = \"app=db\"\nforce = true\n");
     assert_eq!(
         describe(&decide_with(&with(both(), set(3, 2, "1")), &force, &EvictionHistory::default(), 0)),
         "[db-0 db-1] "
     );
-    // With a budget it is the budget that says how many.
+    // If there is a budget, it sets the limit.
     let mut budgeted = with(both(), set(3, 3, "1"));
     budgeted.budgets = vec![budget_document(
         "db",
@@ -403,7 +478,6 @@ fn evicts_stateful_set_pods_one_at_a_time() {
     assert_eq!(describe(&decide(&budgeted, &EvictionHistory::default(), 0)), "[db-0 db-1] ");
 }
 
-/// Of two nodes that are drained at the same time one gives its pods of a StatefulSet after the other.
 #[test]
 fn concurrent_drains_evict_stateful_set_pods_in_turn() {
     let of = |replicas: i64, budgets: Vec<Value>| Cluster {
@@ -415,13 +489,13 @@ fn concurrent_drains_evict_stateful_set_pods_in_turn() {
     let selects = json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}});
     let force = "[[drain.rules]]\nname = \"db\"\npods = \"app=db\"\nforce = true\n";
     let rows = [
-        ("nobody else", None, "", of(2, vec![]), "[db-0 web-0] "),
+        ("no other drain", None, "", of(2, vec![]), "[db-0 web-0] "),
         (
             "another one",
             Some("n2"),
             "",
             of(2, vec![]),
-            "[web-0] db-0 waits for StatefulSet db: n2 is drained too, and its pods go first",
+            "[web-0] db-0 waits for StatefulSet db: n2 is also being drained, and its pods are evicted first",
         ),
         ("all of it are here", Some("n2"), "", of(1, vec![]), "[db-0 web-0] "),
         ("a budget counts for both", Some("n2"), "", of(2, vec![budget_document("db", selects)]), "[db-0 web-0] "),
@@ -437,7 +511,7 @@ fn concurrent_drains_evict_stateful_set_pods_in_turn() {
     }
 }
 
-/// A replacement without a node is the reason that is told, whether a budget or the StatefulSet itself holds the next pod.
+/// This applies whether a budget or the StatefulSet blocks the next pod.
 #[test]
 fn reports_an_unschedulable_replacement() {
     let says = "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) had volume node affinity conflict.";
@@ -498,7 +572,7 @@ fn reports_an_unschedulable_replacement() {
     for (row, cluster, expected) in rows {
         assert_eq!(describe(&decide(&cluster, &EvictionHistory::default(), 0)), expected, "{row}");
     }
-    // What could not be read explains nothing, and lets nobody go.
+    // If unscheduled pods cannot be read, the pod still waits, with the generic reason.
     let mut facts = of(vec![], vec![]).facts(now());
     facts.unscheduled_pods = crate::facts::Observation::NotAsked;
     assert_eq!(
@@ -519,15 +593,21 @@ fn unreadable_stateful_sets_block_their_pods() {
 fn permanent_errors_end_the_drain() {
     let cluster = cluster(vec![web("a"), web("b")], vec![]);
     for (response, expected) in [
-        (EvictionResponse::Forbidden { message: "no right".to_owned() }, "maint may not evict: no right"),
-        (EvictionResponse::Invalid { message: "odd".to_owned() }, "the API server does not accept the eviction: odd"),
+        (
+            EvictionResponse::Forbidden { message: "forbidden".to_owned() },
+            "maint is not permitted to evict pods: forbidden",
+        ),
+        (
+            EvictionResponse::Invalid { message: "odd".to_owned() },
+            "the API server rejected the eviction as invalid: odd",
+        ),
     ] {
         let mut history = EvictionHistory::default();
         let first = decide(&cluster, &history, 0);
         history.record(result_for(&first, "a", response.clone(), 0));
         let found = decide(&cluster, &history, 60);
         if matches!(response, EvictionResponse::Forbidden { .. }) {
-            // An API server that has just begun may not know its rights yet.
+            // An API server that has just started might not have loaded RBAC yet.
             assert_eq!((&found.fatal, describe(&found).as_str()), (&None, "[a b] "));
         }
         history.record(result_for(&first, "a", response, 61));

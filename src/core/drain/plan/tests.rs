@@ -1,4 +1,4 @@
-//! The preview as people and programs get it.
+//! Tests of the drain preview as text and JSON.
 
 use serde_json::{Value, json};
 
@@ -37,21 +37,21 @@ fn prints_the_verdict_before_the_details() {
         ..Cluster::default()
     };
     let expected = "\
-n1 has 4 pods to evict in 2 waves, about 80 s
-budget shop/web (waves): 2 here, 1 may go at a time
-wave 1 (ordinary): 3 pods, about 50 s
-  shop/api-1 (20 s)
-  shop/web-1 (10 s, budget shop/web)
-  shop/web-2 (10 s, budget shop/web)
-wave 2 (critical): 1 pod, about 30 s
-  kube-system/dns-1 (30 s)
+n1 has 4 pods to evict in 2 waves, about 1m20s
+budget shop/web (waves): 2 pods on this node, 1 at a time
+wave 1 (ordinary): 3 pods, about 50s
+  shop/api-1 (grace 20s)
+  shop/web-1 (grace 10s, budget shop/web)
+  shop/web-2 (grace 10s, budget shop/web)
+wave 2 (critical): 1 pod, about 30s
+  kube-system/dns-1 (grace 30s)
 stays: 2 pods
   shop/done (finished)
   shop/static (static pod)
-warning: ReplicaSet kube-system/web has one replica: it is away until that runs elsewhere
-  to keep it up, start a second one first: kubectl -n kube-system scale replicaset web --replicas=2
-warning: ReplicaSet shop/web has one replica: it is away until that runs elsewhere
-  to keep it up, start a second one first: kubectl -n shop scale replicaset web --replicas=2
+warning: ReplicaSet kube-system/web has one replica and is unavailable until it runs elsewhere
+  to avoid downtime, scale up first: kubectl -n kube-system scale replicaset web --replicas=2
+warning: ReplicaSet shop/web has one replica and is unavailable until it runs elsewhere
+  to avoid downtime, scale up first: kubectl -n shop scale replicaset web --replicas=2
 ";
     assert_eq!(plan(&cluster).to_string(), expected);
 }
@@ -65,38 +65,48 @@ fn lists_unevictable_pods_first_with_a_remedy() {
             "bare",
             vec![bare()],
             vec![],
-            "n1 cannot be drained: 1 pod never goes\nnever goes: shop/bare has no controller, so nothing would bring it back\n  delete it, or let it go: kubectl -n shop annotate pod bare maint.dev/evict=true\n",
+            "n1 cannot be drained: 1 pod cannot be evicted\ncannot evict: shop/bare has no controller and would \
+             not be recreated\n  delete it, or allow its eviction: kubectl -n shop annotate pod bare \
+             maint.dev/evict=true\n",
         ),
         (
             "two budgets",
             vec![web()],
             vec![budget_document("a", json!({})), budget_document("b", json!({}))],
-            "n1 cannot be drained: 1 pod never goes\nnever goes: shop/web-1 has more than one budget (shop/a, shop/b), so every eviction is refused\n  change the selectors so that one budget covers it\n",
+            "n1 cannot be drained: 1 pod cannot be evicted\ncannot evict: shop/web-1 has more than one budget \
+             (shop/a, shop/b), so every eviction is refused\n  change the selectors so that only one budget \
+             covers it\n",
         ),
         (
             "a permanent budget",
             vec![web()],
             vec![budget_document("a", super::super::testing::status(0, 2, 2, 2))],
-            "n1 cannot be drained: 1 pod never goes\nnever goes: shop/web-1 is kept by budget shop/a: it wants all 2 pods healthy at any time\n  it says minAvailable ? of 2: say maxUnavailable: 1, or scale its workload up\n",
+            "n1 cannot be drained: 1 pod cannot be evicted\ncannot evict: shop/web-1 is blocked by budget \
+             shop/a: it requires all of its pods (2) to be healthy\n  minAvailable is ? with 2 pods: set \
+             maxUnavailable: 1, or scale the workload up\n",
         ),
         (
             "two of them",
             vec![bare(), web()],
             vec![budget_document("a", status(0, 2, 2, 2))],
-            "n1 cannot be drained: 2 pods never go\n",
+            "n1 cannot be drained: 2 pods cannot be evicted\n",
         ),
         (
-            "held for now",
+            "blocked for now",
             vec![web()],
             vec![budget_document("a", status(0, 2, 2, 3))],
-            "n1 has 1 pod to evict, and 1 budget allows none now\nbudget shop/a (now): 1 of its 3 pods are not healthy, and it needs 2\n  it lets go again once they are\nwave 1 (ordinary): 1 pod, about 30 s\n  shop/web-1 is blocked by budget shop/a: which needs 2 healthy pods and has 2\n",
+            "n1 has 1 pod to evict, but 1 budget currently allows no eviction\nbudget shop/a (now): 1 of 3 pods \
+             unhealthy, and it needs 2 healthy\n  it allows evictions again when the pods recover\nwave 1 \
+             (ordinary): 1 pod, about 30s\n  shop/web-1 is blocked by budget shop/a: it needs 2 healthy pods and \
+             has 2\n",
         ),
         ("nothing", vec![], vec![], "n1 has nothing to drain\n"),
         (
-            "budgets that are not understood",
+            "malformed budgets",
             vec![web()],
             vec![budget_document("a", json!({"status": {"expectedPods": null}}))],
-            "whether n1 can be drained is not known: PodDisruptionBudget shop/a: status.expectedPods is null\nnot known: PodDisruptionBudget shop/a: status.expectedPods is null\n",
+            "cannot determine whether n1 can be drained: PodDisruptionBudget shop/a: status.expectedPods is \
+             null\nunknown: PodDisruptionBudget shop/a: status.expectedPods is null\n",
         ),
     ];
     for (row, pods, budgets, expected) in rows {
@@ -130,11 +140,7 @@ fn estimate_counts_the_rounds_of_the_slowest_queue() {
         assert_eq!(found.estimate_seconds, Some(expected), "{row}:\n{found}");
     }
     let long = plan(&Cluster { pods: vec![grace("web-0", json!({}), 7200)], ..Cluster::default() });
-    assert!(
-        long.verdict_line().ends_with("about 2 h, more than the 30 min that it may take"),
-        "{}",
-        long.verdict_line()
-    );
+    assert!(long.verdict_line().ends_with("about 2h, which exceeds the 30m timeout"), "{}", long.verdict_line());
 }
 
 #[test]
@@ -150,7 +156,7 @@ fn serializes_as_json() {
             "pods": [{"namespace": "shop", "name": "web-1", "graceSeconds": 30, "budget": "shop/web"}]}],
         "stays": [], "never": [],
         "budgets": [{"namespace": "shop", "name": "web", "verdict": "waves", "pods": 1, "allowed": 1, "rounds": 1,
-            "why": "1 here, 1 may go at a time"}],
+            "why": "1 pod on this node, 1 at a time"}],
         "warnings": [], "estimateSeconds": 30, "deadlineSeconds": 1800,
     });
     assert_eq!(serde_json::to_value(plan(&cluster)).expect("JSON"), expected);

@@ -1,4 +1,4 @@
-//! What Longhorn runs on: its nodes with their disks, its instance managers, and who attached what where.
+//! Longhorn's nodes and disks, instance managers and volume attachments.
 
 use super::{Condition, Fields, Malformed, MinimalMetadata, Source, SourceSpec, conditions, spec, text};
 use crate::api::SourceId;
@@ -11,11 +11,11 @@ pub struct Node {
     pub metadata: MinimalMetadata,
     /// `spec.allowScheduling`: new replicas may be placed on it.
     pub allow_scheduling: bool,
-    /// `spec.evictionRequested`: its replicas are to be moved elsewhere.
+    /// `spec.evictionRequested`: the node's replicas must move elsewhere.
     pub eviction_requested: bool,
     /// `status.autoEvicting` (1.6): Longhorn moves its replicas away because of the drain policy; absent means false.
     pub auto_evicting: bool,
-    /// Of `status.conditions` Ready and Schedulable.
+    /// The Ready and Schedulable conditions.
     pub conditions: Vec<Condition>,
     /// `spec.disks` with `status.diskStatus`, by name.
     pub disks: Vec<Disk>,
@@ -24,19 +24,18 @@ pub struct Node {
 /// A disk of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Disk {
-    /// Its name: the key in both maps.
+    /// The disk's name, which is its key in both maps.
     pub name: String,
     /// `spec.disks.allowScheduling`
     pub allow_scheduling: bool,
     /// `spec.disks.evictionRequested`
     pub eviction_requested: bool,
-    /// `status.diskStatus.diskUUID`: what a replica's `spec.diskID` names; empty before the first report.
+    /// `status.diskStatus.diskUUID`, which a replica's `spec.diskID` refers to. Empty before the first report.
     pub uuid: String,
     /// `status.diskStatus.conditions`: Ready, Schedulable; none before the first report.
     pub conditions: Option<Vec<Condition>>,
 }
 
-/// What a condition of a list says; none where it is not there.
 fn condition<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition> {
     conditions.iter().find(|condition| condition.kind == kind)
 }
@@ -100,7 +99,7 @@ impl Source for Node {
 /// An instance manager: the pod that runs the engines and replicas of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceManager {
-    /// Name (its pod's and its budget's too), deletion.
+    /// Name and deletion time. Its pod and PodDisruptionBudget have the same name.
     pub metadata: MinimalMetadata,
     /// `spec.nodeID`
     pub node: String,
@@ -110,8 +109,8 @@ pub struct InstanceManager {
     pub data_engine: String,
     /// `status.currentState`: running, stopped, starting, error or unknown.
     pub state: String,
-    /// `status.instanceEngines` (and `status.instances`, gone in 1.11, where the entry is an engine): names of the
-    /// engines that it lists, running or not. Its budget stays while there is one.
+    /// Names of the listed engines, running or not, from `status.instanceEngines` and from `status.instances` (removed
+    /// in 1.11). The PodDisruptionBudget remains while any is listed.
     pub engines: Vec<String>,
     /// Whether it lists any instance at all.
     pub has_instances: bool,
@@ -126,7 +125,8 @@ impl Source for InstanceManager {
         let names = |key: &str| -> Result<Vec<String>, Malformed> {
             Ok(status.members(key)?.into_iter().map(|(name, _)| name.to_owned()).collect())
         };
-        // Before 1.5 one map held whatever the manager's type says; later it holds leftovers, engines as a rule.
+        // Before 1.5, one map held all instances of the manager's type. Later it holds leftovers, which are usually
+        // engines.
         let old = names("instances")?;
         let mut engines = names("instanceEngines")?;
         let others = [names("instanceReplicas")?, names("instanceEngineFrontends")?];
@@ -148,8 +148,8 @@ impl Source for InstanceManager {
     }
 }
 
-/// Who wants a volume attached, and where (`volumeattachments.longhorn.io`, since 1.5); not the kind of that name in
-/// `storage.k8s.io`.
+/// The attachment requests for a volume (`volumeattachments.longhorn.io`, since 1.5). This is not the `storage.k8s.io`
+/// kind of the same name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attachment {
     /// Name, deletion.
@@ -160,10 +160,10 @@ pub struct Attachment {
     pub tickets: Vec<Ticket>,
 }
 
-/// One wish to have a volume attached.
+/// One request to attach a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticket {
-    /// `type`: `csi-attacher`, `longhorn-api` (a person), `share-manager-controller`, `backup-controller` ...
+    /// `type`, such as `csi-attacher`, `longhorn-api` (manual), `share-manager-controller` or `backup-controller`.
     pub kind: String,
     /// `nodeID`
     pub node: String,

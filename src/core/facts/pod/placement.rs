@@ -1,18 +1,18 @@
-//! What ties a pod to its node, and what of it is lost when it goes.
+//! A pod's ties to its node: local volumes, claims, node affinity and tolerations.
 
 use crate::facts::{Fields, Malformed};
 
-/// What ties a pod to its node, and what of it is lost when it goes.
+/// A pod's ties to its node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Placement {
-    /// Its `emptyDir` volumes: their contents go with the pod.
+    /// The `emptyDir` volumes, whose data is lost with the pod.
     pub empty_dirs: Vec<EmptyDir>,
-    /// Names of its PersistentVolumeClaims, those of `ephemeral` volumes by the name of the volume.
+    /// Names of the PersistentVolumeClaims. An `ephemeral` volume is listed by its volume name.
     pub claims: Vec<String>,
-    /// Names of the only nodes it may run on, by `nodeSelector` or required node affinity on the host name or the node's
-    /// name; empty where it may run on others.
+    /// The only nodes that the pod can run on, according to `nodeSelector` or required node affinity on the host name
+    /// or node name. Empty if it is not pinned.
     pub pinned_to: Vec<String>,
-    /// It tolerates the taint of a cordoned node (`node.kubernetes.io/unschedulable`) and may come back to it.
+    /// Whether the pod tolerates `node.kubernetes.io/unschedulable` and so can return to a cordoned node.
     pub tolerates_cordon: bool,
 }
 
@@ -21,7 +21,7 @@ pub struct Placement {
 pub struct EmptyDir {
     /// Name of the volume.
     pub name: String,
-    /// `medium: Memory`; else it is on the node's disk.
+    /// Whether `medium` is `Memory`. Otherwise the volume is on the node's disk.
     pub in_memory: bool,
 }
 
@@ -62,7 +62,7 @@ fn pins(spec: &Fields<'_>) -> Result<Vec<String>, Malformed> {
         return Ok(Vec::new());
     };
     let mut names = Vec::new();
-    // One of the terms is enough: a term that names no node opens all of them.
+    // Terms are ORed, so a term that names no node allows any node.
     for term in required.objects("nodeSelectorTerms")? {
         let by_label = named(&term, "matchExpressions", HOST_NAME)?;
         let by_field = named(&term, "matchFields", "metadata.name")?;
@@ -107,7 +107,7 @@ mod tests {
     fn placement(spec: Value) -> Placement {
         let document = json!({"spec": spec});
         let root = Fields::root("Pod shop/web-0", &document).expect("an object");
-        Placement::of(&root.object("spec").expect("a spec")).expect("it can be understood")
+        Placement::of(&root.object("spec").expect("a spec")).expect("a valid spec")
     }
 
     #[test]

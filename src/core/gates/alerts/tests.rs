@@ -1,4 +1,4 @@
-//! The table of gate `alerts`.
+//! Tests for gate `alerts`.
 
 use serde_json::{Value, json};
 
@@ -50,22 +50,29 @@ const TABLE: Table = Table(&GATE, quiet);
 
 const HEALTHY: &[Row] = &[
     (
-        "B79: only Watchdog and InfoInhibitor",
+        "only Watchdog and InfoInhibitor",
         |_| {},
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2 alerts that fire by Alertmanager is in the way",
+        "no blocking alerts in Alertmanager (2 firing)",
     ),
-    ("none at all", |w| w.of(SourceId::Alerts).clear(), handover, Status::Pass, Reason::Passed, "none of 0"),
-    ("nothing is configured", |_| {}, |_| {}, Status::NotApplicable, Reason::NotInstalled, "neither an Alertmanager"),
     (
-        "kured wants its reboot",
+        "none at all",
+        |w| w.of(SourceId::Alerts).clear(),
+        handover,
+        Status::Pass,
+        Reason::Passed,
+        "no blocking alerts in Alertmanager (0 firing)",
+    ),
+    ("nothing is configured", |_| {}, |_| {}, Status::NotApplicable, Reason::NotInstalled, "neither Alertmanager"),
+    (
+        "kured requests a reboot",
         |w| fires(w, "RebootRequired", "warning", json!({"node": "worker2"})),
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 3",
+        "no blocking alerts in Alertmanager (3 firing)",
     ),
     (
         "the target is cordoned",
@@ -73,7 +80,7 @@ const HEALTHY: &[Row] = &[
         handover,
         Status::Pass,
         Reason::Passed,
-        "none of 3",
+        "no blocking alerts in Alertmanager (3 firing)",
     ),
     (
         "maint's own",
@@ -84,23 +91,23 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 4",
+        "no blocking alerts in Alertmanager (4 firing)",
     ),
     (
-        "passed over by the settings",
+        "ignored in the settings",
         |w| fires(w, "CPUThrottlingHigh", "info", json!({})),
         ignored,
         Status::Pass,
         Reason::Passed,
-        "none of 3",
+        "no blocking alerts in Alertmanager (3 firing)",
     ),
     (
-        "of another severity than wanted",
+        "a severity that is not selected",
         |w| fires(w, "CPUThrottlingHigh", "info", json!({})),
         critical_only,
         Status::Pass,
         Reason::Passed,
-        "none of 3",
+        "no blocking alerts in Alertmanager (3 firing)",
     ),
 ];
 
@@ -111,7 +118,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::AlertFiring,
-        "alert KubePodCrashLooping, warning fires (namespace db, pod web-1)",
+        "alert KubePodCrashLooping [warning] is firing (namespace db, pod web-1)",
     ),
     (
         "another node is cordoned",
@@ -119,15 +126,15 @@ const UNHEALTHY: &[Row] = &[
         handover,
         Status::Block,
         Reason::AlertFiring,
-        "alert KubeNodeUnschedulable, warning fires (node worker3)",
+        "alert KubeNodeUnschedulable [warning] is firing (node worker3)",
     ),
     (
-        "of the wanted severity",
+        "a selected severity",
         |w| fires(w, "EtcdNoLeader", "critical", json!({})),
         critical_only,
         Status::Block,
         Reason::AlertFiring,
-        "alert EtcdNoLeader, critical fires",
+        "alert EtcdNoLeader [critical] is firing",
     ),
 ];
 
@@ -168,7 +175,7 @@ fn failed_query_is_unknown_and_follows_the_policy() {
         assert!(GATE.evaluate(&case.input()).is_none(), "off by default");
         for (policy, status) in [(Policy::Require, Status::Unknown), (Policy::Warn, Status::Warn)] {
             case.settings.gates.insert(GATE.id, policy);
-            assert_eq!(GATE.evaluate(&case.input()).map(|finding| finding.status), Some(status), "B79: {policy}");
+            assert_eq!(GATE.evaluate(&case.input()).map(|finding| finding.status), Some(status), "{policy}");
         }
     }
     let mut case = quiet().case();
@@ -176,5 +183,5 @@ fn failed_query_is_unknown_and_follows_the_policy() {
     case.facts.alerts = Observation::NotAsked;
     assert_eq!(case.evaluate(&GATE).status, Status::NotApplicable, "a dump");
     handover(&mut case);
-    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run asks");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run requires data");
 }

@@ -1,4 +1,4 @@
-//! The table of gate `attachments`.
+//! Tests for gate `attachments`.
 
 use serde_json::{Value, json};
 
@@ -40,31 +40,37 @@ impl World {
 type Row = (&'static str, fn(&mut World), Status, Reason, &'static str);
 
 const ROWS: &[Row] = &[
-    ("healthy", |_| {}, Status::Pass, Reason::Passed, "none of 2 VolumeAttachments is stale"),
-    ("no attachments", |w| w.attachments.clear(), Status::Pass, Reason::Passed, "none of 0 VolumeAttachments is stale"),
+    ("healthy", |_| {}, Status::Pass, Reason::Passed, "no VolumeAttachment is stale (2 checked)"),
     (
-        "B46: node gone",
+        "no attachments",
+        |w| w.attachments.clear(),
+        Status::Pass,
+        Reason::Passed,
+        "no VolumeAttachment is stale (0 checked)",
+    ),
+    (
+        "node gone",
         |w| w.attachments.push(volume_attachment("pvc-d", "old1")),
         Status::Block,
         Reason::VolumeAttachmentStale,
         "PersistentVolume pvc-d is attached to node old1, which does not exist",
     ),
     (
-        "B46: stuck in deletion, with the claim named",
+        "stuck in deletion, with the claim named",
         |w| w.attachments[0]["metadata"]["deletionTimestamp"] = json!(ago(361)),
         Status::Block,
         Reason::VolumeAttachmentStale,
-        "PersistentVolume pvc-a (media/pvc-a) has been detaching from worker1 for 361 s, allowed are 360 s",
+        "PersistentVolume pvc-a (media/pvc-a) has been detaching from worker1 for 6m1s (limit 6m)",
     ),
     (
         "in deletion at the limit",
         |w| w.attachments[0]["metadata"]["deletionTimestamp"] = json!(ago(360)),
         Status::Pass,
         Reason::Passed,
-        "none of 2 VolumeAttachments is stale",
+        "no VolumeAttachment is stale (2 checked)",
     ),
     (
-        "B46: two for one ReadWriteOnce volume of Longhorn",
+        "two for one ReadWriteOnce volume of Longhorn",
         |w| w.attachments.push(volume_attachment("pvc-a", "worker2")),
         Status::Block,
         Reason::VolumeAttachmentStale,
@@ -80,10 +86,10 @@ const ROWS: &[Row] = &[
         },
         Status::Pass,
         Reason::Passed,
-        "none of 3 VolumeAttachments is stale",
+        "no VolumeAttachment is stale (3 checked)",
     ),
     (
-        "two on the same node are one place",
+        "two on the same node count as one",
         |w| {
             let mut again = volume_attachment("pvc-a", "worker1");
             again["metadata"]["name"] = json!("csi-again");
@@ -91,7 +97,7 @@ const ROWS: &[Row] = &[
         },
         Status::Pass,
         Reason::Passed,
-        "none of 3 VolumeAttachments is stale",
+        "no VolumeAttachment is stale (3 checked)",
     ),
     (
         "two of another driver, both attached: shared, as far as can be seen",
@@ -125,7 +131,7 @@ const ROWS: &[Row] = &[
         |w| w.attachments.push(volume_attachment("pvc-c", "worker2")),
         Status::Pass,
         Reason::Passed,
-        "none of 3 VolumeAttachments is stale",
+        "no VolumeAttachment is stale (3 checked)",
     ),
     (
         "left on the target after the drain",
@@ -147,24 +153,24 @@ const ROWS: &[Row] = &[
         },
         Status::Block,
         Reason::VolumeAttachmentRemaining,
-        "PersistentVolume pvc-c (media/pvc-c) is still attached to worker2 (detaching for 40 s)",
+        "PersistentVolume pvc-c (media/pvc-c) is still attached to worker2 (detaching for 40s)",
     ),
     (
         "nothing left on the target after the drain",
         |w| w.at(Moment::Handover, Strategy::Drain),
         Status::Pass,
         Reason::Passed,
-        "none of 2 VolumeAttachments is stale or left on worker2",
+        "no VolumeAttachment is stale or left on worker2 (2 checked)",
     ),
     (
-        "cordon-only: handover asks as the start does",
+        "cordon-only: handover has the same checks as start",
         |w| {
             w.at(Moment::Handover, Strategy::CordonOnly);
             w.attachments.push(volume_attachment("pvc-c", "worker2"));
         },
         Status::Pass,
         Reason::Passed,
-        "none of 3 VolumeAttachments is stale",
+        "no VolumeAttachment is stale (3 checked)",
     ),
     (
         "cordon-only: a stale one still blocks at handover",
@@ -205,7 +211,8 @@ const ROWS: &[Row] = &[
         |w| w.attachments[0]["spec"]["source"] = json!({}),
         Status::Unknown,
         Reason::ObservationMalformed,
-        "VolumeAttachment csi-pvc-a-worker1: spec.source.persistentVolumeName is missing, and inlineVolumeSpec too",
+        "VolumeAttachment csi-pvc-a-worker1: spec.source.persistentVolumeName is missing, and so is \
+         inlineVolumeSpec",
     ),
 ];
 
@@ -229,7 +236,7 @@ fn unreadable_source_is_unknown_but_a_block_takes_precedence() {
     const ROWS: &[(&str, bool, Change, Status, Reason)] = &[
         ("forbidden", false, |c| c.facts.volume_attachments = failed(c), Status::Unknown, Reason::ObservationFailed),
         (
-            "nodes not asked",
+            "nodes not queried",
             false,
             |c| c.facts.nodes = Observation::NotAsked,
             Status::Unknown,
@@ -244,7 +251,7 @@ fn unreadable_source_is_unknown_but_a_block_takes_precedence() {
             Reason::ObservationFailed,
         ),
         (
-            "not asked",
+            "not queried",
             true,
             |c| c.facts.volume_attachments = Observation::NotAsked,
             Status::NotApplicable,
@@ -280,14 +287,14 @@ fn since_is_the_deletion_time_and_preexisting_problems_warn_at_settle() {
         Some(RunContext { maintenance_uid: "u".into(), term: 1, baseline: vec![start], ..RunContext::default() });
     let settle = case.evaluate(&GATE);
     assert_eq!(settle.status, Status::Warn);
-    assert!(settle.message.ends_with("(as at the start)"), "{}", settle.message);
+    assert!(settle.message.ends_with("(already failing before the run)"), "{}", settle.message);
 }
 
-/// What may go without making the attachment fine: each with its reason.
+/// Mutations that legitimately make the gate pass.
 const ALLOWED: &[(&str, &str)] = &[
-    // No deletionTimestamp is how the API says that an object is not being deleted.
-    ("B46: stuck in deletion, with the claim named", "/metadata/deletionTimestamp deleted"),
-    ("B46: stuck in deletion, with the claim named", "/metadata/deletionTimestamp nulled"),
+    // An object without a deletionTimestamp is not being deleted.
+    ("stuck in deletion, with the claim named", "/metadata/deletionTimestamp deleted"),
+    ("stuck in deletion, with the claim named", "/metadata/deletionTimestamp nulled"),
 ];
 
 #[test]

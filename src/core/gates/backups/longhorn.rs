@@ -1,4 +1,4 @@
-//! Longhorn's own backups and restores, and what else it copies.
+//! Checks Longhorn's backups, restores and other data operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,32 +10,32 @@ use crate::facts::backup::Progress;
 use crate::facts::longhorn::Volume;
 use crate::facts::{Facts, Metadata};
 
-/// States in which nothing happens any more; `Unknown` is final too (longhorn-manager, `backupInFinalState`).
+/// The final states of a backup, including `Unknown` (`backupInFinalState` in longhorn-manager).
 const FINAL_STATES: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];
-/// The same of system backups and restores.
+/// The final states of a system backup or restore.
 const SYSTEM_FINAL_STATES: &[&str] = &["Ready", "Completed", "Error", "Deleting"];
-/// Types of tickets that are work in progress, and what it is.
+/// Attachment ticket types that indicate an operation in progress, each with its wording.
 const OPERATION_TICKETS: &[(&str, &str)] = &[
-    ("snapshot-controller", "takes a snapshot of"),
-    ("backup-controller", "backs up"),
-    ("clone-controller", "copies"),
-    ("volume-clone-controller", "copies"),
-    ("restore-controller", "restores"),
-    ("volume-restore-controller", "restores"),
-    ("bim-ds-controller", "makes a backing image of"),
+    ("snapshot-controller", "is taking a snapshot of"),
+    ("backup-controller", "is backing up"),
+    ("clone-controller", "is cloning"),
+    ("volume-clone-controller", "is cloning"),
+    ("restore-controller", "is restoring"),
+    ("volume-restore-controller", "is restoring"),
+    ("bim-ds-controller", "is creating a backing image from"),
 ];
 
-/// The volumes by name, and of those that something is at work on the nodes of their replicas.
+/// The volumes by name, and the replica nodes of each busy volume.
 struct Placement<'a> {
     volumes: BTreeMap<&'a str, &'a Volume>,
     replicas: BTreeMap<&'a str, BTreeSet<&'a str>>,
     complete: bool,
 }
 
-/// Whether Longhorn is installed.
+/// Checks Longhorn and returns whether it is installed.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
-    // Before 1.5, 1.4 and 1.3 there are no such kinds; volumes there are in every release.
+    // Detect Longhorn by its volumes, which every release has. The other kinds were added in 1.3, 1.4 and 1.5.
     let Some(volumes) = optional(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes) else { return false };
     let because = "Longhorn is installed";
     let complete = facts.longhorn_volumes.known().is_some_and(|all| all.len() == volumes.len());
@@ -80,7 +80,7 @@ fn busy_volumes(facts: &Facts) -> BTreeSet<&str> {
     engines.map(|engine| engine.volume.as_str()).chain(backups.map(|backup| backup.subject.as_str())).collect()
 }
 
-/// The nodes of those volumes, and of tickets that are work.
+/// The nodes that host a busy volume or have a ticket for an operation.
 pub(super) fn busy_nodes(facts: &Facts) -> Vec<&str> {
     let busy = busy_volumes(facts);
     let volumes = facts.longhorn_volumes.good().filter(|volume| busy.contains(volume.metadata.name.as_str()));
@@ -96,19 +96,19 @@ fn report(draft: &mut Draft<'_>, kind: &str, metadata: &Metadata, progress: &Pro
 }
 
 impl Placement<'_> {
-    /// Whether a volume has its engine on the target; at the start also whether it has a replica there. One that does
-    /// not tell, or that could not be read, may.
+    /// Whether a volume has its engine on the target or, at start, a replica there. A volume that is unnamed or
+    /// unreadable is assumed to.
     fn involves_target(&self, input: &GateInput<'_>, name: &str) -> bool {
         let target = input.target;
         let Some(volume) = self.volumes.get(name) else { return name.is_empty() || !self.complete };
         let replica = self.replicas.get(name).is_some_and(|nodes| nodes.contains(target));
-        // Attached, or about to be, and not telling where: it may be here.
+        // A volume that is not detached and reports no node may be on the target.
         let attached = volume.current_node == target || (volume.current_node.is_empty() && volume.state != "detached");
         attached || (input.moment == Moment::Start && replica)
     }
 }
 
-/// What engines are at: backups that no object tells of yet, and snapshots that are being merged.
+/// Checks engines for backups that have no Backup object yet, and for snapshot purges.
 fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &Placement<'a>) {
     let because = "Longhorn is installed";
     let Some(engines) = required(draft, SourceId::LonghornEngines, &input.facts.longhorn_engines, because) else {
@@ -120,26 +120,26 @@ fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &P
         }
         let object = format!("Engine {}", engine.metadata.full_name());
         if let Some(backup) = engine.backing_up.first() {
-            let message = format!("Longhorn's engine of volume {} makes backup {backup}", engine.volume);
+            let message = format!("the Longhorn engine of volume {} is creating backup {backup}", engine.volume);
             let evidence = Evidence::new(&object, "status.backupStatus", backup, "complete");
             add_block(draft, Reason::BackupRunning, message, None, evidence);
         }
         if let Some(address) = engine.purging.first() {
-            let message = format!("Longhorn merges snapshots of volume {} at {address}", engine.volume);
+            let message = format!("Longhorn is purging snapshots of volume {} at {address}", engine.volume);
             let evidence = Evidence::new(&object, "status.purgeStatus", address, "not purging");
             add_block(draft, Reason::LonghornWorkOnTarget, message, None, evidence);
         }
     }
 }
 
-/// Work for which Longhorn has attached a volume to the target.
+/// Checks for operations for which Longhorn has attached a volume to the target.
 fn check_tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &Placement<'a>) {
     let attachments = optional(draft, SourceId::LonghornAttachments, &input.facts.longhorn_attachments);
     for attachment in attachments.unwrap_or_default() {
         for ticket in attachment.tickets.iter().filter(|ticket| ticket.node == input.target) {
             let Some((kind, work)) = OPERATION_TICKETS.iter().find(|(kind, _)| *kind == ticket.kind) else { continue };
-            // A standby volume has this ticket all its life; whether it restores now, gate `longhorn-volumes` tells. It
-            // still counts before a drain, since no eviction takes its engine off the node.
+            // A standby volume always has this ticket, and gate `longhorn-volumes` reports an active restore. The
+            // ticket still counts before a drain, because no eviction moves the engine off the node.
             let standby = places.volumes.get(attachment.volume.as_str()).is_some_and(|volume| volume.standby);
             if standby && kind.ends_with("restore-controller") && input.strategy == Strategy::CordonOnly {
                 continue;

@@ -1,4 +1,4 @@
-//! The table of gate `backups`. Rows named `B..` are bugs that people met.
+//! Tests for gate `backups`.
 
 use serde_json::{Value, json};
 
@@ -84,12 +84,12 @@ fn cordoned_only(case: &mut Case) {
 const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 const PASS: Status = Status::Pass;
 const BLOCK: Status = Status::Block;
-const PASS_MESSAGE: &str = "no backup or restore runs on what worker2 holds";
+const PASS_MESSAGE: &str = "no running backup or restore involves worker2";
 
 const HEALTHY: &[Row] = &[
     ("Longhorn without a backup", |_| {}, start, PASS, Reason::Passed, PASS_MESSAGE),
     (
-        "all that is over",
+        "finished backups and restores",
         |w| {
             for phase in ["Completed", "PartiallyFailed", "Failed", "FailedValidation", "Deleting"] {
                 w.of(SourceId::VeleroBackups).push(velero("Backup", phase));
@@ -169,7 +169,7 @@ const HEALTHY: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "created by somebody else",
+        "created by another tool",
         |w| mover(w, "app.kubernetes.io/created-by", "a-person", "worker2"),
         start,
         PASS,
@@ -196,7 +196,7 @@ const HEALTHY: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "handover: what Velero does elsewhere",
+        "handover: Velero is active on other nodes",
         |w| {
             w.of(SourceId::VeleroBackups).push(velero("Backup", "InProgress"));
             w.of(SourceId::LonghornSystemBackups).push(longhorn("SystemBackup", "Uploading", ""));
@@ -217,10 +217,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupRunning,
-        "Velero's backup velero/nightly-inprogress is at work (InProgress, since 2026-11-30T00:55:00Z)",
+        "Velero backup velero/nightly-inprogress is in progress (InProgress, since 2026-11-30T00:55:00Z)",
     ),
     (
-        "Velero is asked to",
+        "a new Velero backup",
         |w| {
             let mut backup = velero("Backup", "New");
             backup.as_object_mut().expect("an object").remove("status");
@@ -229,15 +229,15 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupRunning,
-        "Velero's backup velero/nightly-new is at work (new, since 2026-11-30T00:50:00Z)",
+        "Velero backup velero/nightly-new is in progress (new, since 2026-11-30T00:50:00Z)",
     ),
     (
-        "a phase of a younger Velero",
+        "a phase from a newer Velero",
         |w| w.of(SourceId::VeleroBackups).push(velero("Backup", "ReadyToStart")),
         start,
         BLOCK,
         Reason::BackupRunning,
-        "is at work (ReadyToStart",
+        "is in progress (ReadyToStart",
     ),
     (
         "Velero waits for its plugins",
@@ -245,7 +245,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupRunning,
-        "is at work (WaitingForPluginOperations",
+        "is in progress (WaitingForPluginOperations",
     ),
     (
         "Velero restores",
@@ -253,34 +253,35 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::RestoreRunning,
-        "Velero's restore velero/nightly-finalizing is at work (Finalizing",
+        "Velero restore velero/nightly-finalizing is in progress (Finalizing",
     ),
     (
-        "B41: a backup of a volume that is attached here",
+        "a backup of a volume that is attached here",
         |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-b")),
         start,
         BLOCK,
         Reason::BackupRunning,
-        "Longhorn's backup longhorn-system/b-inprogress of volume pvc-b is at work (InProgress, since 2026-11-30T00:50:00Z)",
+        "Longhorn backup longhorn-system/b-inprogress of volume pvc-b is in progress (InProgress, since \
+         2026-11-30T00:50:00Z)",
     ),
     (
-        "B41: a backup of a volume with a replica here",
+        "a backup of a volume with a replica here",
         |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "Pending", "pvc-a")),
         start,
         BLOCK,
         Reason::BackupRunning,
-        "of volume pvc-a is at work (Pending",
+        "of volume pvc-a is in progress (Pending",
     ),
     (
-        "a backup that does not say of what",
+        "a backup without a volume name",
         |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "", "")),
         start,
         BLOCK,
         Reason::BackupRunning,
-        "Longhorn's backup longhorn-system/b- is at work (new",
+        "Longhorn backup longhorn-system/b- is in progress (new",
     ),
     (
-        "a backup whose volume only its label tells",
+        "a backup that names its volume only in a label",
         |w| {
             let mut backup = longhorn("Backup", "", "");
             backup["metadata"]["labels"] = json!({"backup-volume": "pvc-b"});
@@ -289,23 +290,23 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupRunning,
-        "of volume pvc-b is at work (new",
+        "of volume pvc-b is in progress (new",
     ),
     (
-        "B41: what the engine says",
+        "a backup in the engine status",
         |w| engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress", "progress": 17}}),
         start,
         BLOCK,
         Reason::BackupRunning,
-        "Longhorn's engine of volume pvc-b makes backup b-1",
+        "the Longhorn engine of volume pvc-b is creating backup b-1",
     ),
     (
-        "B41: a recurring job on the target",
+        "a recurring job on the target",
         |w| mover(w, "recurring-job.longhorn.io", "nightly", "worker2"),
         start,
         BLOCK,
         Reason::BackupPodOnTarget,
-        "pod home/mover on worker2 moves data for a recurring job of Longhorn",
+        "pod home/mover on worker2 is moving data for a Longhorn recurring job",
     ),
     (
         "snapshots are merged",
@@ -313,15 +314,15 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornWorkOnTarget,
-        "Longhorn merges snapshots of volume pvc-b at tcp://worker2:10000",
+        "Longhorn is purging snapshots of volume pvc-b at tcp://worker2:10000",
     ),
     (
-        "B41: a detached volume is backed up from here",
+        "a detached volume is backed up from here",
         |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "backup-controller", "worker2")),
         start,
         BLOCK,
         Reason::LonghornWorkOnTarget,
-        "Longhorn backs up volume pvc-c on worker2",
+        "Longhorn is backing up volume pvc-c on worker2",
     ),
     (
         "a system backup",
@@ -329,7 +330,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupRunning,
-        "Longhorn's systembackup longhorn-system/b-generating is at work (Generating",
+        "Longhorn systembackup longhorn-system/b-generating is in progress (Generating",
     ),
     (
         "a system restore",
@@ -337,7 +338,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::RestoreRunning,
-        "Longhorn's systemrestore longhorn-system/b-restoring is at work (Restoring",
+        "Longhorn systemrestore longhorn-system/b-restoring is in progress (Restoring",
     ),
     (
         "a cluster with an instance here is backed up",
@@ -348,7 +349,8 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupRunning,
-        "CloudNativePG's backup db/pg-nightly of PostgreSQL cluster db/pg is at work (running, since 2026-11-30T00:59:00Z)",
+        "CloudNativePG backup db/pg-nightly of PostgreSQL cluster db/pg is in progress (running, since \
+         2026-11-30T00:59:00Z)",
     ),
     (
         "VolSync",
@@ -356,7 +358,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupPodOnTarget,
-        "pod home/mover on worker2 moves data for VolSync",
+        "pod home/mover on worker2 is moving data for VolSync",
     ),
     (
         "k8up",
@@ -364,7 +366,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::BackupPodOnTarget,
-        "pod home/mover on worker2 moves data for k8up",
+        "pod home/mover on worker2 is moving data for k8up",
     ),
     (
         "handover: the volume is still attached here",
@@ -372,7 +374,7 @@ const UNHEALTHY: &[Row] = &[
         handover,
         BLOCK,
         Reason::BackupRunning,
-        "of volume pvc-b is at work",
+        "of volume pvc-b is in progress",
     ),
     (
         "handover, cordon-only: a mover",
@@ -380,7 +382,7 @@ const UNHEALTHY: &[Row] = &[
         cordoned_only,
         BLOCK,
         Reason::BackupPodOnTarget,
-        "pod home/mover on worker2 moves data for Velero",
+        "pod home/mover on worker2 is moving data for Velero",
     ),
     (
         "handover, cordon-only: a database",
@@ -391,7 +393,7 @@ const UNHEALTHY: &[Row] = &[
         cordoned_only,
         BLOCK,
         Reason::BackupRunning,
-        "of PostgreSQL cluster db/pg is at work (finalizing",
+        "of PostgreSQL cluster db/pg is in progress (finalizing",
     ),
 ];
 
@@ -415,26 +417,26 @@ fn not_applicable_without_a_backup_tool() {
     assert_eq!((finding.status, finding.reason), (Status::NotApplicable, Reason::NotInstalled), "{finding:?}");
     let mut pods_only = World::healthy();
     mover(&mut pods_only, "k8upjob", "true", "worker2");
-    assert_eq!(pods_only.case().evaluate(&GATE).status, Status::Block, "pods tell where no kind does");
+    assert_eq!(pods_only.case().evaluate(&GATE).status, Status::Block, "mover pods are detected without any CRD");
 }
 
-/// What may go without a stop: how what was done ends, and why that is right.
+/// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
 const ALLOWED: &[(&str, &str)] = &[
-    ("status.backupStatus deleted", "the map is nullable, and without the entry no backup is made"),
-    ("status.backupStatus nulled", "the map is nullable, and without the entry no backup is made"),
-    ("status.backupStatus.b-1 deleted", "without the entry no backup is made"),
-    ("status.purgeStatus deleted", "the map is nullable, and without the entry nothing is merged"),
-    ("status.purgeStatus nulled", "the map is nullable, and without the entry nothing is merged"),
-    ("status.purgeStatus.tcp://worker2:10000 deleted", "without the entry nothing is merged"),
-    ("spec.attachmentTickets deleted", "the map is nullable, and without a ticket nobody works"),
-    ("spec.attachmentTickets nulled", "the map is nullable, and without a ticket nobody works"),
-    ("spec.attachmentTickets.backup-controller-1 deleted", "without a ticket nobody works"),
-    ("mover: metadata.labels deleted", "nothing else tells what the pod is for"),
-    ("mover: metadata.labels nulled", "nothing else tells what the pod is for"),
-    ("mover: metadata.labels.recurring-job.longhorn.io deleted", "nothing else tells what the pod is for"),
-    ("mover: metadata.labels.app.kubernetes.io/created-by deleted", "nothing else tells what the pod is for"),
-    ("mover: metadata.labels.k8up.io/type deleted", "nothing else tells what the pod is for"),
-    ("mover: metadata.labels.velero.io/pod-volume-restore deleted", "nothing else tells what the pod is for"),
+    ("status.backupStatus deleted", "the map is nullable, and no entry means no backup"),
+    ("status.backupStatus nulled", "the map is nullable, and no entry means no backup"),
+    ("status.backupStatus.b-1 deleted", "no entry means no backup"),
+    ("status.purgeStatus deleted", "the map is nullable, and no entry means no purge"),
+    ("status.purgeStatus nulled", "the map is nullable, and no entry means no purge"),
+    ("status.purgeStatus.tcp://worker2:10000 deleted", "no entry means no purge"),
+    ("spec.attachmentTickets deleted", "the map is nullable, and no ticket means no operation"),
+    ("spec.attachmentTickets nulled", "the map is nullable, and no ticket means no operation"),
+    ("spec.attachmentTickets.backup-controller-1 deleted", "no ticket means no operation"),
+    ("mover: metadata.labels deleted", "only the label identifies the pod"),
+    ("mover: metadata.labels nulled", "only the label identifies the pod"),
+    ("mover: metadata.labels.recurring-job.longhorn.io deleted", "only the label identifies the pod"),
+    ("mover: metadata.labels.app.kubernetes.io/created-by deleted", "only the label identifies the pod"),
+    ("mover: metadata.labels.k8up.io/type deleted", "only the label identifies the pod"),
+    ("mover: metadata.labels.velero.io/pod-volume-restore deleted", "only the label identifies the pod"),
 ];
 
 #[test]

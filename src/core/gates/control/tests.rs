@@ -1,4 +1,4 @@
-//! Table of gate `control`.
+//! Tests for gate `control`.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use crate::gates::RunContext;
 use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, now};
 
-/// A node that was proven good after its present boot.
+/// A node that was verified after its current boot.
 fn verified_node(name: &str) -> Value {
     with(node(name), "maint.dev/proven", &json!({"bootID": format!("boot-{name}"), "at": ago(3_600)}).to_string())
 }
@@ -31,7 +31,7 @@ fn case(moment: Moment) -> Case {
     case
 }
 
-/// Puts this in the place of `worker2`.
+/// Replaces `worker2` with this document.
 fn target(case: &mut Case, document: Value) {
     case.facts.nodes = known(&[verified_node("worker1"), document, verified_node("worker3")]);
 }
@@ -104,7 +104,7 @@ fn halt_blocks_at_every_moment() {
             "until 2026-11-30T01:00:01Z: x",
         ),
         (
-            "over since this second",
+            "expires this second",
             |c| {
                 let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string();
                 c.facts.config_maps = good(&[halt(&text)]);
@@ -124,7 +124,7 @@ fn halt_blocks_at_every_moment() {
             "not halted",
         ),
         (
-            "another ConfigMap of ours",
+            "another maint ConfigMap",
             |c| {
                 let data = json!({"halt": halt_document().to_string()});
                 c.facts.config_maps = good(&[config_map("maint", "maint-state", &data)]);
@@ -159,14 +159,14 @@ fn halt_blocks_at_every_moment() {
             },
             Unknown,
             ObservationFailed,
-            "config-maps could not be read (forbidden): 403",
+            "cannot read config-maps (forbidden): 403",
         ),
         (
-            "not asked",
+            "not queried",
             |c| c.facts.config_maps = Observation::NotAsked,
             Unknown,
             Reason::NotAsked,
-            "nothing asked for config-maps",
+            "no data for config-maps: not queried",
         ),
         (
             "absent: built in",
@@ -180,14 +180,14 @@ fn halt_blocks_at_every_moment() {
             |c| c.now = now() + jiff::SignedDuration::from_secs(31),
             Unknown,
             Reason::ObservationStale,
-            "what is known of config-maps is 31 s old",
+            "data for config-maps is stale: 31s old",
         ),
     ];
     check(GATE.moments, &rows);
     for (moment, end) in [
-        (Moment::Start, "; nothing starts"),
-        (Moment::Handover, "; no pod is evicted and no reboot is released"),
-        (Moment::Verify, "; the run only observes, and what it would write waits"),
+        (Moment::Start, "; no run starts"),
+        (Moment::Handover, "; evictions and the reboot are paused"),
+        (Moment::Verify, "; the run keeps observing but makes no changes"),
     ] {
         let mut case = case(moment);
         case.facts.config_maps = good(&[halt(&halt_document().to_string())]);
@@ -206,17 +206,17 @@ fn hold_blocks_its_node_at_every_moment() {
             |c| hold(c, r#"{"by":"anna","reason":"disk swap"}"#),
             Block,
             NodeOnHold,
-            "anna holds node worker2 until `maint release worker2`: disk swap",
+            "anna put node worker2 on hold until `maint release worker2`: disk swap",
         ),
         (
             "held until later",
             |c| hold(c, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()),
             Block,
             NodeOnHold,
-            "anna holds node worker2 until 2026-11-30T01:01:00Z: x",
+            "anna put node worker2 on hold until 2026-11-30T01:01:00Z: x",
         ),
         (
-            "over",
+            "expired",
             |c| hold(c, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()),
             Status::Pass,
             Reason::Passed,
@@ -244,7 +244,7 @@ fn hold_blocks_its_node_at_every_moment() {
             |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() },
             Status::Unknown,
             Reason::ObservationFailed,
-            "nodes could not be read (timeout)",
+            "cannot read nodes (timeout)",
         ),
     ];
     check(GATE.moments, &rows);
@@ -255,7 +255,7 @@ fn post_checks() {
     use Reason::{PostCheckRed, PostCheckRunning};
     use Status::{Block, Pass, Unknown};
     let rows: [Row; 12] = [
-        ("none yet", |_| {}, Pass, Reason::Passed, "no post-check is red or running"),
+        ("none yet", |_| {}, Pass, Reason::Passed, "no post-check is failing or running"),
         (
             "no CRD",
             |c| c.facts.maintenance_reports = Observation::Absent { at: now() },
@@ -275,17 +275,17 @@ fn post_checks() {
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]),
             Block,
             PostCheckRed,
-            "a post-check is blocked: `maint report p` tells",
+            "a post-check is blocked; run `maint report p` for details",
         ),
         (
-            "unknown is red",
+            "an unknown verdict fails",
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("unknown"))]),
             Block,
             PostCheckRed,
             "is unknown",
         ),
         (
-            "a word of another version is red",
+            "an unrecognized verdict fails",
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("Clear"))]),
             Block,
             PostCheckRed,
@@ -296,10 +296,10 @@ fn post_checks() {
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, None)]),
             Block,
             PostCheckRunning,
-            "a post-check is running: `maint report p` tells",
+            "a post-check is running; run `maint report p` for details",
         ),
         (
-            "a later one that is clear ends no other",
+            "a later clear post-check does not supersede others",
             |c| {
                 c.facts.maintenance_reports = good(&[
                     report("new", "post-check", 60, Some("clear")),
@@ -312,7 +312,7 @@ fn post_checks() {
             "is blocked",
         ),
         (
-            "of the same second the worse",
+            "the worse of two from the same second",
             |c| {
                 c.facts.maintenance_reports = good(&[
                     report("a", "post-check", 60, Some("clear")),
@@ -324,7 +324,7 @@ fn post_checks() {
             "maint report b",
         ),
         (
-            "reports of windows are none",
+            "window reports are ignored",
             |c| c.facts.maintenance_reports = good(&[report("w", "window", 60, Some("blocked"))]),
             Pass,
             Reason::Passed,
@@ -338,10 +338,10 @@ fn post_checks() {
             },
             Unknown,
             Reason::ObservationFailed,
-            "maintenance-reports could not be read (server): 500",
+            "cannot read maintenance-reports (server): 500",
         ),
         (
-            "an odd one",
+            "malformed",
             |c| {
                 c.facts.maintenance_reports =
                     known(&[json!({"metadata": {"name": "p"}, "spec": {"kind": "post-check"}})]);
@@ -355,7 +355,7 @@ fn post_checks() {
 
     let mut later = case(Moment::Verify);
     later.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]);
-    assert_eq!(later.evaluate(&GATE).status, Status::Pass, "asked at start only");
+    assert_eq!(later.evaluate(&GATE).status, Status::Pass, "checked at start only");
 }
 
 #[test]
@@ -372,21 +372,21 @@ fn warns_about_unverified_nodes() {
             },
             Warn,
             PostCheckMissing,
-            "node worker2 booted since it was last found good (2026-11-30T00:58:21Z)",
+            "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)",
         ),
         (
-            "never proven",
+            "never verified",
             |c| target(c, node("worker2")),
             Warn,
             PostCheckMissing,
-            "Node worker2 was never found good by a run or a post-check",
+            "Node worker2 has never been verified by a run or a post-check",
         ),
         (
-            "none was ever proven: one warning",
+            "no node was ever verified: one warning",
             |c| c.facts.nodes = good(&["worker1", "worker2", "worker3"].map(node)),
             Warn,
             PostCheckMissing,
-            "3 nodes were never found good by a run or a post-check",
+            "3 nodes have never been verified by a run or a post-check",
         ),
         (
             "in flight",
@@ -408,7 +408,7 @@ fn warns_about_unverified_nodes() {
             },
             Warn,
             PostCheckMissing,
-            "never found good",
+            "never been verified",
         ),
         (
             "typed by hand",
@@ -418,14 +418,14 @@ fn warns_about_unverified_nodes() {
             "Node worker2: metadata.annotations[maint.dev/proven] is no readable proven document",
         ),
         (
-            "records failed",
+            "reading Maintenances failed",
             |c| {
                 c.facts.maintenances =
                     Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }
             },
             Status::Unknown,
             Reason::ObservationFailed,
-            "maintenances could not be read (server): 500",
+            "cannot read maintenances (server): 500",
         ),
     ];
     check(&[Moment::Start], &rows);
@@ -443,8 +443,8 @@ fn the_leader_on_the_target() {
             assert_eq!(finding.reason, Reason::LeaderOnTarget);
             assert_eq!(
                 finding.message,
-                "the pod of maint's leader runs on node worker2, and no replica on another node is Ready, or none took \
-                 the Lease when it was free"
+                "the maint leader runs on node worker2, and no replica on another node is Ready or took over \
+                 the released Lease"
             );
         }
     }
@@ -457,7 +457,7 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
         case.facts.config_maps = known(std::slice::from_ref(document));
         case.evaluate(&GATE)
     };
-    // No key, no halt: `maint unhalt` deletes it.
+    // A missing key means no halt, because `maint unhalt` deletes it.
     mutation::check(
         &halt(&halt_document().to_string()),
         &["/data deleted", "/data nulled", "/data/halt deleted"],
@@ -486,8 +486,8 @@ fn observe_mode_blocks_unattended_starts() {
     let rows = [
         ("auto", Mode::Auto, Trigger::Unattended, true, Moment::Start, Status::Pass),
         ("observe", Mode::Observe, Trigger::Unattended, true, Moment::Start, Status::Block),
-        ("observe, a look", Mode::Observe, Trigger::Unattended, false, Moment::Start, Status::Warn),
-        ("observe, by hand", Mode::Observe, Trigger::Manual, true, Moment::Start, Status::Pass),
+        ("observe, without a run", Mode::Observe, Trigger::Unattended, false, Moment::Start, Status::Warn),
+        ("observe, manual", Mode::Observe, Trigger::Manual, true, Moment::Start, Status::Pass),
         ("observe, while it runs", Mode::Observe, Trigger::Unattended, true, Moment::Cordoned, Status::Pass),
         ("observe, at hand-over", Mode::Observe, Trigger::Unattended, true, Moment::Handover, Status::Pass),
     ];

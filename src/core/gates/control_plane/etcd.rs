@@ -1,4 +1,4 @@
-//! The health of the etcd members, and whether the others keep quorum without the target.
+//! Checks the health of the etcd members, and whether they keep quorum without the target.
 
 mod members;
 #[cfg(test)]
@@ -16,13 +16,12 @@ use members::{Member, Signal};
 
 pub(crate) use members::{has_voter_condition, is_marked};
 
-/// Condition that etcd's leader writes on the members' nodes, at least every 300 s (k3s since 1.26.11).
+/// The condition that the etcd leader writes on member nodes at least every 5 minutes (k3s 1.26.11 and later).
 const CONDITION: &str = "EtcdIsVoter";
 const FIELD: &str = "status.conditions[EtcdIsVoter]";
 /// The evidence field of a lost quorum.
 pub(crate) const REMAINING_VOTERS: &str = "healthy voters without the target";
 
-/// How one member looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Health {
     Healthy,
@@ -30,7 +29,7 @@ enum Health {
     Unhealthy,
 }
 
-/// Judges what the moment asks of etcd, and says it for a pass. None for a managed control plane.
+/// Runs the etcd checks of the moment and returns the pass message. Returns `None` for a managed control plane.
 pub(crate) fn check<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
@@ -50,7 +49,7 @@ pub(crate) fn check<'a>(
                 check_member(draft, input, member, leases);
             }
             warn_if_even(draft, &members);
-            Some(format!("{} etcd voters are healthy", members.len()))
+            Some(format!("{} healthy", crate::text::count(members.len(), "etcd voter")))
         }
         Moment::Start | Moment::Cordoned | Moment::Handover => {
             Some(check_quorum(draft, input, &members, leases, nodes.complete))
@@ -83,22 +82,23 @@ fn check_quorum<'a>(
         warn_if_target_not_voter(draft, target.node);
     }
     if !complete {
-        // How many vote is not known, which the draft tells already.
+        // The number of voters is unknown, which the draft already reports.
         return String::new();
     }
     warn_if_even(draft, members);
     if target.is_none() {
-        return format!("{} etcd voters are healthy", others.len());
+        return format!("{} healthy", crate::text::count(others.len(), "etcd voter"));
     }
     let healthy = states.iter().filter(|state| **state == Health::Healthy).count();
     let uncertain = states.iter().filter(|state| **state == Health::Unknown).count();
     let (all, wanted) = (members.len(), members.len() / 2 + 1);
-    let told = format!("{healthy} of {all} etcd voters are healthy without {}, quorum is {wanted}", input.target);
-    // What is only doubtful is an unknown of the draft already.
+    let voters = crate::text::count(all, "etcd voter");
+    let told = format!("{healthy} of {voters} healthy without {}, quorum is {wanted}", input.target);
+    // The draft already has an unknown for each member of unknown health.
     if healthy + uncertain < wanted {
         let evidence = Evidence::new("etcd", REMAINING_VOTERS, healthy.to_string(), format!(">= {wanted}"));
         if input.settings.control_plane.allow_quorum_loss {
-            let message = format!("{told}: the API is away while it is down, as allow_quorum_loss permits");
+            let message = format!("{told}: the API is unavailable while it is down (allowed by allow_quorum_loss)");
             draft.warn(Reason::EtcdQuorumAtRisk, message, evidence);
         } else {
             draft.block(Reason::EtcdQuorumAtRisk, told.clone(), evidence);
@@ -107,19 +107,23 @@ fn check_quorum<'a>(
     told
 }
 
-/// Members are taken one at a time, whatever the limits say (k3s#2281): one in flight may be gone any moment.
+/// Blocks if the member is under maintenance. Members go down one at a time, regardless of the limits (k3s#2281).
 fn check_in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) -> bool {
     let name = member.metadata.name.as_str();
     let found = away.contains(name);
     mutant!(StartsTwo => let found = false);
     if found {
         let evidence = Evidence::new(format!("Node {name}"), "maintenance", "in flight", "none on an etcd member");
-        draft.block(Reason::EtcdQuorumAtRisk, format!("etcd member {name} is in maintenance by another run"), evidence);
+        draft.block(
+            Reason::EtcdQuorumAtRisk,
+            format!("etcd member {name} is under maintenance by another run"),
+            evidence,
+        );
     }
     found
 }
 
-/// Judges one member and reports what is wrong with it.
+/// Checks one member and reports its problems.
 fn check_member(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
@@ -134,13 +138,13 @@ fn check_member(
     }
     if !nodes::lease_is_fresh(input, &leases.items, name) {
         let age = nodes::lease_age_seconds(input, &leases.items, name);
-        let value = age.map_or_else(|| "no renewal".to_owned(), |age| format!("{age} s ago"));
-        let message = format!("etcd member {name} does not renew its Lease: {value}");
-        let limit = input.settings.limits.node_lease_max_age_seconds;
+        let value = age.map_or_else(|| "never".to_owned(), |age| format!("{} ago", crate::text::duration(age)));
+        let message = format!("etcd member {name} is not renewing its Lease (last renewal: {value})");
+        let limit = crate::text::duration(input.settings.limits.node_lease_max_age_seconds);
         draft.block(
             Reason::EtcdQuorumAtRisk,
             message,
-            Evidence::new(object, "Lease renewTime", value, format!("<= {limit} s")),
+            Evidence::new(object, "Lease renewTime", value, format!("<= {limit}")),
         );
         return Health::Unhealthy;
     }
@@ -159,7 +163,7 @@ fn pod_health(draft: &mut Draft<'_>, node: &str, pod: Option<&Pod>) -> Health {
         }
         None => ("its static pod is missing".to_owned(), "missing"),
     };
-    let message = format!("etcd member {node} does not count towards the quorum: {problem}");
+    let message = format!("etcd member {node} does not count toward quorum: {problem}");
     draft.block(Reason::EtcdQuorumAtRisk, message, Evidence::new(format!("Node {node}"), "etcd pod", value, "Ready"));
     Health::Unhealthy
 }
@@ -171,7 +175,8 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
         draft.unknown(
             Reason::EtcdMemberNotVoter,
             format!(
-                "etcd member {name} has no condition EtcdIsVoter (k3s and RKE2 write it since 1.26.11, 1.27.8, 1.28.4)"
+                "etcd member {name} has no EtcdIsVoter condition (k3s and RKE2 write it since 1.26.11, 1.27.8, \
+                 1.28.4)"
             ),
             Evidence::new(object, FIELD, "missing", "True"),
         );
@@ -180,7 +185,7 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
     if voter.status != TriState::True {
         let unhealthy = voter.status == TriState::False;
         let value = format!("{} ({})", voter.status.as_str(), voter.reason);
-        let message = format!("etcd member {name} is no voter: EtcdIsVoter is {value}");
+        let message = format!("etcd member {name} is not a voter: EtcdIsVoter is {value}");
         let status = if unhealthy { Status::Block } else { Status::Unknown };
         let evidence = vec![Evidence::new(object, FIELD, value, "True")];
         draft.add(status, Reason::EtcdMemberNotVoter, message, voter.last_transition, evidence);
@@ -190,28 +195,29 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
     let age = voter.last_heartbeat.map(|heartbeat| input.now.duration_since(heartbeat).as_secs());
     let (status, value) = match age {
         Some(age) if age <= limit => return Health::Healthy,
-        Some(age) => (Status::Block, format!("{age} s ago")),
+        Some(age) => (Status::Block, format!("{} ago", crate::text::duration(age))),
         None => (Status::Unknown, "missing".to_owned()),
     };
-    let message = format!("the last EtcdIsVoter heartbeat of {name} proves nothing: {value}, limit {limit} s");
+    let limit = crate::text::duration(limit);
+    let message = format!("etcd member {name} has no recent EtcdIsVoter heartbeat (last: {value}, limit {limit})");
     let evidence =
-        Evidence::new(object, "status.conditions[EtcdIsVoter].lastHeartbeatTime", value, format!("<= {limit} s"));
+        Evidence::new(object, "status.conditions[EtcdIsVoter].lastHeartbeatTime", value, format!("<= {limit}"));
     draft.add(status, Reason::EtcdHeartbeatStale, message, voter.last_heartbeat, vec![evidence]);
     if status == Status::Block { Health::Unhealthy } else { Health::Unknown }
 }
 
-/// The target's own state is told and does not hold its cure.
+/// Warns if the target is not a voter. That must not block the maintenance that may fix it.
 fn warn_if_target_not_voter(draft: &mut Draft<'_>, target: &Node) {
     let Some(voter) = target.condition(CONDITION).filter(|voter| voter.status != TriState::True) else { return };
     let (name, value) = (&target.metadata.name, format!("{} ({})", voter.status.as_str(), voter.reason));
-    let message = format!("the node itself, {name}, is no etcd voter: EtcdIsVoter is {value}");
+    let message = format!("the target {name} is not an etcd voter: EtcdIsVoter is {value}");
     draft.warn(Reason::EtcdMemberNotVoter, message, Evidence::new(format!("Node {name}"), FIELD, value, "True"));
 }
 
 fn warn_if_even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
     let count = members.len();
     if count.is_multiple_of(2) {
-        let message = format!("{count} etcd voters bear no more losses than {}", count - 1);
+        let message = format!("{count} etcd voters tolerate no more failures than {} would", count - 1);
         draft.warn(
             Reason::EtcdVotersEven,
             message,
@@ -220,14 +226,14 @@ fn warn_if_even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
     }
 }
 
-/// After the return: the member votes, and that was said after it came back. The heartbeat takes up to six minutes.
+/// Checks that etcd confirmed the member as a voter after the node came back. The heartbeat can take up to six minutes.
 fn verify(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
     target: Option<&Member<'_>>,
     leases: &Listing<'_, Lease>,
 ) -> String {
-    let Some(target) = target else { return format!("{} is no etcd member", input.target) };
+    let Some(target) = target else { return format!("{} is not an etcd member", input.target) };
     let name = &target.node.metadata.name;
     if check_member(draft, input, target, leases) != Health::Healthy {
         return String::new();
@@ -241,18 +247,18 @@ fn verify(
     let (Some(heartbeat), Some(returned)) = (heartbeat, returned) else {
         draft.unknown(
             Reason::EtcdHeartbeatStale,
-            format!("it is not known when {name} came back, so its EtcdIsVoter heartbeat proves nothing"),
+            format!("cannot check the EtcdIsVoter heartbeat of {name}: the time of its return is unknown"),
             Evidence::new(format!("Node {name}"), field, "not comparable", "later than the return"),
         );
         return String::new();
     };
     if heartbeat > returned {
-        return format!("etcd member {name} votes since its return");
+        return format!("etcd member {name} is a voter again");
     }
     draft.add(
         Status::Block,
         Reason::EtcdHeartbeatStale,
-        format!("etcd has not confirmed {name} as a voter since it came back at {returned} (up to 6 min)"),
+        format!("etcd has not confirmed {name} as a voter since it came back at {returned} (this can take up to 6m)"),
         Some(heartbeat),
         vec![Evidence::new(format!("Node {name}"), field, heartbeat.to_string(), format!("> {returned}"))],
     );

@@ -1,4 +1,4 @@
-//! One PostgreSQL cluster at one moment.
+//! Checks one CloudNativePG cluster at one moment.
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
 use crate::facts::cnpg::Cluster;
@@ -6,13 +6,13 @@ use crate::facts::{Pod, TriState};
 use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
 
-/// A cluster, its instances, and where they are.
+/// A cluster with its instances and their nodes.
 pub(super) struct ClusterCheck<'a> {
     input: &'a GateInput<'a>,
     nodes: &'a NodeIndex<'a>,
     cluster: &'a Cluster,
     instances: Vec<&'a Pod>,
-    /// A Job makes an instance on the target.
+    /// Whether a Job is creating an instance on the target.
     creating_on_target: bool,
     object: String,
 }
@@ -48,8 +48,8 @@ impl<'a> ClusterCheck<'a> {
         let ready = self.cluster.ready_instances;
         if i64::try_from(self.instances.len()).is_ok_and(|found| found < ready) {
             let found = self.instances.len();
-            let message =
-                format!("PostgreSQL cluster {} says {ready} ready instances and has {found} pods", self.name());
+            let (instances, pods) = (crate::text::count(ready, "ready instance"), crate::text::count(found, "pod"));
+            let message = format!("PostgreSQL cluster {} reports {instances} but has {pods}", self.name());
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), found.to_string());
             draft.unknown(Reason::ObservationMalformed, message, evidence);
         }
@@ -92,7 +92,7 @@ impl<'a> ClusterCheck<'a> {
         self.check_instances(draft, self.cluster.instances - 1, Status::Block);
     }
 
-    /// Whether somebody is at work on who is the primary.
+    /// Reports a switchover, fencing or hibernation in progress.
     fn check_transition(&self, draft: &mut Draft<'_>, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
         let problem = if cluster.current_primary.is_empty() || cluster.current_primary != cluster.target_primary {
@@ -115,12 +115,13 @@ impl<'a> ClusterCheck<'a> {
         }
     }
 
-    /// Whether that many instances are ready. Condition Ready is asked where all must be.
+    /// Checks the number of ready instances. Also checks the Ready condition if all instances are required.
     fn check_instances(&self, draft: &mut Draft<'_>, wanted: i64, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
         if cluster.ready_instances < wanted {
             let (ready, phase) = (cluster.ready_instances, or_none(&cluster.phase));
-            let message = format!("PostgreSQL cluster {name} has {ready} of {wanted} instances ready ({phase})");
+            let instances = crate::text::count(wanted, "instance");
+            let message = format!("PostgreSQL cluster {name} has {ready} of {instances} ready ({phase})");
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), wanted.to_string());
             self.add(draft, status, Reason::DatabaseIncomplete, message, evidence);
         }
@@ -135,13 +136,16 @@ impl<'a> ClusterCheck<'a> {
 
     fn add(&self, draft: &mut Draft<'_>, status: Status, reason: Reason, message: String, evidence: Evidence) {
         let known = self.is_no_worse(&evidence);
-        let (status, message) =
-            if known { (Status::Warn, format!("{message} (as at the start)")) } else { (status, message) };
+        let (status, message) = if known {
+            (Status::Warn, format!("{message} (already failing before the run)"))
+        } else {
+            (status, message)
+        };
         draft.add(status, reason, message, None, vec![evidence]);
     }
 
-    /// Whether it was so, or worse, when the run began: at handover too, for a cluster that has nothing on the target
-    /// and was only warned of.
+    /// Whether the problem was the same or worse at the start. This also applies at handover, for a cluster that only
+    /// warned because it has no instance on the target.
     fn is_no_worse(&self, evidence: &Evidence) -> bool {
         let Some(run) = self.input.run else { return false };
         if self.input.moment == Moment::Start {
@@ -171,10 +175,10 @@ impl<'a> ClusterCheck<'a> {
             "no other instance is Ready on another Ready, schedulable node".to_owned()
         };
         let primary = &cluster.current_primary;
-        let wanted = "able to move: a Ready instance elsewhere";
+        let wanted = "a Ready instance on another node";
         let evidence = Evidence::new(&self.object, "status.currentPrimary", format!("{primary} on {target}"), wanted);
         if !cluster.budget || self.input.strategy == Strategy::CordonOnly {
-            let message = format!("PostgreSQL cluster {name} is down while {target} is away: {why}");
+            let message = format!("PostgreSQL cluster {name} is unavailable while {target} is down: {why}");
             draft.warn(Reason::DatabaseGoesDown, message, evidence);
             return;
         }
@@ -183,7 +187,8 @@ impl<'a> ClusterCheck<'a> {
             cluster.metadata.namespace, cluster.metadata.name
         );
         let message = format!(
-            "{primary}, the primary of PostgreSQL cluster {name}, cannot leave {target}: {why}; or accept that it is down: {remedy}"
+            "{primary}, the primary of PostgreSQL cluster {name}, cannot leave {target}: {why}; to accept the \
+             downtime, run: {remedy}"
         );
         draft.block(Reason::DatabasePrimaryCannotMove, message, evidence);
     }
@@ -192,7 +197,8 @@ impl<'a> ClusterCheck<'a> {
         pod.metadata.name == self.cluster.current_primary
     }
 
-    /// On the target; one that is Ready by its own word or by the cluster's, and says no node, may be there too.
+    /// Whether the pod may be on the target. That includes a pod without a node name if it or its cluster reports it as
+    /// Ready.
     fn may_be_on_target(&self, pod: &Pod) -> bool {
         match pod.node_name.as_deref() {
             Some(node) => node == self.input.target,
@@ -207,8 +213,8 @@ impl<'a> ClusterCheck<'a> {
     }
 }
 
-/// An instance of the cluster: not the pod of a pooler, nor of a job that makes one. Where the label is missing the
-/// primary's name tells; one that does not tell its namespace may be of any.
+/// Whether a pod is an instance of the cluster, rather than a pooler or a bootstrap Job. Without the label, the primary
+/// is matched by name. A pod without a namespace matches any namespace.
 fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
     let labels = &pod.metadata.labels;
     let of = labels.get("cnpg.io/cluster").is_some_and(|name| *name == cluster.metadata.name)
@@ -218,7 +224,8 @@ fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
     here && of && !other && !pod.is_finished()
 }
 
-/// The pod of a Job that fills a new instance: cut short, it leaves the cluster stuck (cloudnative-pg#8882).
+/// Whether the pod belongs to a Job that creates an instance. Interrupting it leaves the cluster stuck
+/// (cloudnative-pg#8882).
 fn creates_instance(pod: &Pod, cluster: &Cluster) -> bool {
     let labels = &pod.metadata.labels;
     let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());

@@ -1,4 +1,4 @@
-//! Databases that the settings name by the labels of their pods.
+//! Checks the databases that `[[databases]]` selects by pod labels.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::facts::Pod;
 const READY: &str = "Ready instances";
 const ELSEWHERE: &str = "Ready instances on other nodes";
 
-/// Judges all of them.
+/// Checks every configured database.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     if input.settings.databases.is_empty() {
         return;
@@ -22,10 +22,10 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let selected_pods = pods.items.iter().copied().filter(|pod| {
             let selected =
                 pod.metadata.namespace == database.namespace && database.pods.selector().matches(&pod.metadata.labels);
-            // Charts give their backup Jobs the labels of the database.
+            // Helm charts give their backup Jobs the labels of the database.
             selected && !pod.is_controlled_by("Job") && !pod.is_finished()
         });
-        // By name, since a pod that two entries select is listed twice.
+        // Deduplicate by name, because a pod that two entries select is listed twice.
         let instances: BTreeMap<&String, &Pod> = selected_pods.map(|pod| (&pod.metadata.name, pod)).collect();
         check_database(draft, input, database, &instances.into_values().collect::<Vec<_>>());
     }
@@ -34,8 +34,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
     let (object, all) = (format!("database {} in {}", database.pods, database.namespace), database.instances);
     if pods.is_empty() && input.moment == Moment::Start {
-        // A slip in the labels would protect nothing, for ever.
-        let message = format!("{object} has no pod at all: is its entry under [[databases]] right?");
+        // A typo in the labels would otherwise silently protect nothing.
+        let message = format!("{object} matches no pods; check its entry under [[databases]]");
         draft.unknown(Reason::DatabaseIncomplete, message, Evidence::new(&object, READY, "0", format!(">= {all}")));
         return;
     }
@@ -44,7 +44,7 @@ fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Datab
     let goes_down = input.strategy == Strategy::Drain && pods.iter().all(|pod| is_here(pod) || !pod.is_ready());
     let before = |field: &str| count_at_start(input, &object, field);
     let mut report = |blocks: bool, reason, field: &str, count: usize, wanted: usize| {
-        let message = format!("{object} has {count} {field}, wanted {wanted}");
+        let message = format!("{object} has too few {field}: expected {wanted}, found {count}");
         let evidence = vec![Evidence::new(&object, field, count.to_string(), format!(">= {wanted}"))];
         draft.add(if blocks { Status::Block } else { Status::Warn }, reason, message, None, evidence);
     };
@@ -62,7 +62,7 @@ fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Datab
     }
 }
 
-/// A count that was too low when the run began already.
+/// The count in the baseline, if it was already too low at the start.
 fn count_at_start(input: &GateInput<'_>, object: &str, field: &str) -> Option<usize> {
     let findings = input.run?.baseline.iter().filter(|finding| finding.gate == GateId::Databases);
     findings
@@ -85,8 +85,8 @@ mod tests {
     use crate::gates::support::drain::testing::pod;
     use crate::gates::testing::{Case, World};
 
-    /// A database of three with Ready pods on the workers of these numbers, each listed twice; `x` is one that is not
-    /// Ready, on the target.
+    /// A database of three instances. Each digit is a Ready pod on that worker, and `x` is an unready pod on the
+    /// target. Every pod is listed twice.
     fn case(places: &str) -> Case {
         let mut world = World::healthy();
         for (index, place) in places.char_indices() {
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn ready_pods_are_counted_at_each_moment() {
-        // At the start, later, when that is, and the answers then.
+        // Pods at the start, pods later, the later moment, and the two expected statuses.
         let rows = [
             ("123", "13", Moment::Handover, Status::Pass, Status::Pass),
             ("123", "", Moment::Handover, Status::Pass, Status::Block),

@@ -1,4 +1,4 @@
-//! The table of gate `databases`.
+//! Tests for gate `databases`.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use super::GATE;
 use crate::api::{Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
 
-/// A whole cluster with its primary `<name>-1`.
+/// A healthy cluster whose primary is `<name>-1`.
 fn cluster(name: &str, instances: i64) -> Value {
     json!({
         "apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster",
@@ -36,7 +36,7 @@ fn instance(of: &str, number: usize, node: &str) -> Value {
     })
 }
 
-/// Cluster `pg` with an instance on each of these nodes, the first of which holds the primary.
+/// Cluster `pg` with an instance on each of these nodes. The primary is on the first.
 fn spread(nodes: &[&str]) -> World {
     let mut world = World::healthy();
     *world.of(SourceId::CnpgClusters) = vec![cluster("pg", i64::try_from(nodes.len()).expect("few"))];
@@ -65,7 +65,7 @@ fn cordon(world: &mut World, node: &str) {
     world.named(SourceId::Nodes, node)["spec"]["unschedulable"] = json!(true);
 }
 
-/// The primary has gone to `pg-2`, the instance of the target is being ended.
+/// The primary has moved to `pg-2`, and the instance on the target is gone.
 fn drained(world: &mut World) {
     pg(world)["status"]["currentPrimary"] = json!("pg-2");
     pg(world)["status"]["targetPrimary"] = json!("pg-2");
@@ -100,7 +100,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "1 PostgreSQL clusters can do without worker2",
+        "1 PostgreSQL cluster can tolerate losing worker2",
     ),
     (
         "a replica on the target",
@@ -109,9 +109,17 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
-    ("two instances", || spread(&["worker2", "worker1"]), same, start, Status::Pass, Reason::Passed, "can do without"),
+    (
+        "two instances",
+        || spread(&["worker2", "worker1"]),
+        same,
+        start,
+        Status::Pass,
+        Reason::Passed,
+        "can tolerate losing",
+    ),
     (
         "nothing on the target",
         || spread(&["worker1", "worker3"]),
@@ -119,9 +127,17 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
-    ("one instance elsewhere", || spread(&["worker1"]), same, start, Status::Pass, Reason::Passed, "can do without"),
+    (
+        "one instance elsewhere",
+        || spread(&["worker1"]),
+        same,
+        start,
+        Status::Pass,
+        Reason::Passed,
+        "can tolerate losing",
+    ),
     (
         "no cluster at all",
         || spread(&[]),
@@ -143,7 +159,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
     (
         "being deleted",
@@ -155,7 +171,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
     (
         "fencing lifted",
@@ -164,7 +180,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
     (
         "a pooler and a finished job on the target",
@@ -179,7 +195,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
     (
         "two on the target, one elsewhere",
@@ -188,7 +204,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
     (
         "distributed topology, this one is the primary",
@@ -197,7 +213,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "can do without",
+        "can tolerate losing",
     ),
     (
         "drained",
@@ -206,7 +222,7 @@ const HEALTHY: &[Row] = &[
         handover,
         Status::Pass,
         Reason::Passed,
-        "no primary of 1 PostgreSQL clusters is on worker2",
+        "no primary is on worker2 (1 PostgreSQL cluster checked)",
     ),
     (
         "a replica stays (bound to the node), cordon-only",
@@ -229,12 +245,12 @@ const HEALTHY: &[Row] = &[
         Reason::Passed,
         "no primary",
     ),
-    ("whole again", three, same, settle, Status::Pass, Reason::Passed, "all 1 PostgreSQL clusters are whole"),
+    ("healthy again", three, same, settle, Status::Pass, Reason::Passed, "1 PostgreSQL cluster is healthy"),
 ];
 
 const UNHEALTHY: &[Row] = &[
     (
-        "B67: the only replica is on a cordoned node",
+        "the only replica is on a cordoned node",
         || spread(&["worker2", "worker1"]),
         |w| cordon(w, "worker1"),
         start,
@@ -261,7 +277,7 @@ const UNHEALTHY: &[Row] = &[
         "no other instance",
     ),
     (
-        "B69: the designated primary of a replica cluster",
+        "the designated primary of a replica cluster",
         three,
         |w| pg(w)["spec"]["replica"] = json!({"enabled": true, "source": "other"}),
         start,
@@ -270,7 +286,7 @@ const UNHEALTHY: &[Row] = &[
         "it is a replica cluster, whose designated primary is not switched over",
     ),
     (
-        "B69: a replica cluster of the distributed form",
+        "a replica cluster of the distributed form",
         three,
         |w| pg(w)["spec"]["replica"] = json!({"primary": "other", "source": "other"}),
         start,
@@ -279,25 +295,26 @@ const UNHEALTHY: &[Row] = &[
         "it is a replica cluster",
     ),
     (
-        "B71: one instance with its budget",
+        "one instance with its budget",
         || spread(&["worker2"]),
         same,
         start,
         Status::Block,
         Reason::DatabasePrimaryCannotMove,
-        "it has one instance; or accept that it is down: kubectl -n db patch clusters.postgresql.cnpg.io pg --type merge -p '{\"spec\":{\"enablePDB\":false}}'",
+        "it has one instance; to accept the downtime, run: kubectl -n db patch clusters.postgresql.cnpg.io pg \
+         --type merge -p '{\"spec\":{\"enablePDB\":false}}'",
     ),
     (
-        "B71: one instance without a budget",
+        "one instance without a budget",
         || spread(&["worker2"]),
         |w| pg(w)["spec"]["enablePDB"] = json!(false),
         start,
         Status::Warn,
         Reason::DatabaseGoesDown,
-        "PostgreSQL cluster db/pg is down while worker2 is away: it has one instance",
+        "PostgreSQL cluster db/pg is unavailable while worker2 is down: it has one instance",
     ),
     (
-        "B71: one instance in its maintenance window",
+        "one instance in its maintenance window",
         || spread(&["worker2"]),
         |w| pg(w)["spec"]["nodeMaintenanceWindow"] = json!({"inProgress": true, "reusePVC": true}),
         start,
@@ -315,7 +332,7 @@ const UNHEALTHY: &[Row] = &[
         "one instance",
     ),
     (
-        "B73: a replica is being made",
+        "a replica is being created",
         three,
         |w| {
             pg(w)["status"]["readyInstances"] = json!(2);
@@ -397,7 +414,7 @@ const UNHEALTHY: &[Row] = &[
         "is being hibernated and still has pods",
     ),
     (
-        "a Ready primary that says no node may be here",
+        "a Ready primary without a node name may be on the target",
         || spread(&["worker2"]),
         |w| drop(pod(w, "pg-1")["spec"].as_object_mut().expect("an object").remove("nodeName")),
         start,
@@ -412,10 +429,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Unknown,
         Reason::ObservationMalformed,
-        "PostgreSQL cluster db/pg says 3 ready instances and has 2 pods",
+        "PostgreSQL cluster db/pg reports 3 ready instances but has 2 pods",
     ),
     (
-        "the primary did not go",
+        "the primary did not move",
         three,
         same,
         handover,
@@ -424,7 +441,7 @@ const UNHEALTHY: &[Row] = &[
         "pg-1, the primary of PostgreSQL cluster db/pg, is still on worker2",
     ),
     (
-        "B70: the drained cluster has its primary only",
+        "the drained cluster has its primary only",
         three,
         |w| {
             drained(w);
@@ -449,7 +466,7 @@ const UNHEALTHY: &[Row] = &[
         "is switching over",
     ),
     (
-        "B70: not whole again",
+        "not healthy again",
         three,
         drained,
         settle,
@@ -464,22 +481,22 @@ fn checks_depend_on_the_moment() {
     TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
 }
 
-/// What may go without a stop: the end of what was done, and why that is right.
+/// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
 const ALLOWED: &[(&str, &str)] = &[
-    ("spec.replica deleted", "a cluster without the section follows no other"),
-    ("spec.replica nulled", "a cluster without the section follows no other"),
-    ("spec.replica.enabled deleted", "unset means what the names of the distributed form say, and here are none"),
-    ("spec.replica.enabled nulled", "unset means what the names of the distributed form say, and here are none"),
-    ("spec.replica.primary deleted", "unset means that it follows no other"),
-    ("spec.replica.primary nulled", "unset means that it follows no other"),
+    ("spec.replica deleted", "without this section it is not a replica cluster"),
+    ("spec.replica nulled", "without this section it is not a replica cluster"),
+    ("spec.replica.enabled deleted", "unset defers to the distributed topology fields, which are absent"),
+    ("spec.replica.enabled nulled", "unset defers to the distributed topology fields, which are absent"),
+    ("spec.replica.primary deleted", "unset means that it is not a replica cluster"),
+    ("spec.replica.primary nulled", "unset means that it is not a replica cluster"),
     ("spec.unschedulable deleted", "the API leaves false out"),
     ("spec.unschedulable nulled", "the API leaves false out"),
-    ("metadata.annotations deleted", "what was annotated is no more"),
-    ("metadata.annotations nulled", "what was annotated is no more"),
-    ("cnpg.io/fencedInstances deleted", "fencing is lifted by taking it away"),
-    ("cnpg.io/fencedInstances nulled", "fencing is lifted by taking it away"),
-    ("cnpg.io/hibernation deleted", "hibernation is ended by taking it away"),
-    ("cnpg.io/hibernation nulled", "hibernation is ended by taking it away"),
+    ("metadata.annotations deleted", "the annotated state has ended"),
+    ("metadata.annotations nulled", "the annotated state has ended"),
+    ("cnpg.io/fencedInstances deleted", "fencing is lifted by removing the annotation"),
+    ("cnpg.io/fencedInstances nulled", "fencing is lifted by removing the annotation"),
+    ("cnpg.io/hibernation deleted", "hibernation is ended by removing the annotation"),
+    ("cnpg.io/hibernation nulled", "hibernation is ended by removing the annotation"),
 ];
 
 #[test]

@@ -1,4 +1,4 @@
-//! The tables of gate `disruption-budgets`.
+//! Tests for gate `disruption-budgets`.
 
 use serde_json::json;
 
@@ -9,7 +9,7 @@ use super::GATE;
 use crate::api::{Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
 
-/// Two pods of three on the node, and a budget that lets one go at a time.
+/// Two of three pods are on the node, and the budget allows one eviction at a time.
 fn world() -> World {
     let mut world = World::healthy();
     *world.of(SourceId::TargetPods) = vec![pod("web-a"), pod("web-b")];
@@ -27,7 +27,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
     let rows: [Row; 13] = [
         ("one at a time", same, start, Status::Pass, Reason::Passed, "worker2 has 2 pods to evict in 1 wave"),
         (
-            "D07: all that there are are wanted",
+            "minAvailable equals the replica count",
             |w| w.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
             start,
             Status::Block,
@@ -35,7 +35,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
             "budget shop/web: ",
         ),
         (
-            "D06: two on one pod",
+            "two on one pod",
             |w| {
                 let mut second = budget("all", 1, 3, 3);
                 second["spec"]["selector"] = json!({});
@@ -55,7 +55,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
             "budget shop/web: ",
         ),
         (
-            "D10: without /scale",
+            "without /scale",
             |w| {
                 let one = &mut w.of(SourceId::PodDisruptionBudgets)[0];
                 one["status"]["disruptionsAllowed"] = json!(0);
@@ -120,7 +120,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
             },
             Status::Unknown,
             Reason::ObservationFailed,
-            "pod-disruption-budgets could not be read",
+            "cannot read pod-disruption-budgets",
         ),
         (
             "pods failed",
@@ -131,15 +131,15 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
             },
             Status::Unknown,
             Reason::ObservationFailed,
-            "target-pods could not be read",
+            "cannot read target-pods",
         ),
         (
-            "pods not asked",
+            "pods not queried",
             same,
             |case| case.facts.target_pods = Observation::NotAsked,
             Status::Unknown,
             Reason::NotAsked,
-            "nothing asked for target-pods",
+            "no data for target-pods: not queried",
         ),
         (
             "a pod without its phase",
@@ -159,7 +159,7 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
     *world.of(SourceId::TargetPods) = vec![pod("web-a")];
     world.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
     let left = survivors(&GATE, &world, |_| {});
-    // Each of these makes it another pod, another budget, or one that goes by Kubernetes' own rules.
+    // Each of these mutations yields a different pod or budget, or a pod that Kubernetes allows to be evicted.
     let allowed = [
         "target-pods web-a: metadata.namespace",
         "target-pods web-a: metadata.labels",
@@ -169,7 +169,7 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
         "target-pods web-a: status.conditions",
         "pod-disruption-budgets web: metadata.namespace",
         "pod-disruption-budgets web: spec.selector",
-        // Without it the budget counts as not computed yet: told as one that allows none now.
+        // Without these fields, the budget counts as not yet computed and is reported as exhausted.
         "pod-disruption-budgets web: metadata.generation",
         "pod-disruption-budgets web: status.observedGeneration",
     ];

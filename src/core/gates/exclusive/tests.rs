@@ -1,4 +1,4 @@
-//! Table of gate `exclusive`.
+//! Tests for gate `exclusive`.
 
 use serde_json::{Value, json};
 
@@ -64,7 +64,7 @@ fn check(rows: &[Row]) {
 fn counts_other_unavailable_nodes() {
     use {Reason::TooManyUnavailable, Status::Block};
     let rows: [Row; 19] = [
-        ("healthy", |_| {}, Status::Pass, Reason::Passed, "0 other nodes are unavailable, fewer than 1"),
+        ("healthy", |_| {}, Status::Pass, Reason::Passed, "0 other nodes are unavailable (limit 1)"),
         (
             "the target itself does not count",
             |c| {
@@ -76,21 +76,21 @@ fn counts_other_unavailable_nodes() {
             "0 other nodes",
         ),
         (
-            "B18: another one is not Ready",
+            "another one is not Ready",
             |c| c.facts.nodes = good(&[node("worker1"), node("worker2"), not_ready(node("worker3"))]),
             Block,
             TooManyUnavailable,
-            "1 other node is unavailable, allowed are fewer than 1 (max_unavailable): worker3 is NotReady",
+            "1 other node is unavailable, which reaches the limit of 1 (max_unavailable): worker3 is NotReady",
         ),
         (
-            "B19, B75: another one is cordoned by anyone, the lock is free",
+            "another one is cordoned by anyone, the lock is free",
             |c| c.facts.nodes = good(&[cordoned(node("worker1")), node("worker2"), node("worker3")]),
             Block,
             TooManyUnavailable,
             "worker1 is cordoned",
         ),
         (
-            "who cordoned it is named",
+            "names the manager that cordoned it",
             |c| {
                 let mut other = cordoned(node("worker1"));
                 other["metadata"]["managedFields"] = json!([{
@@ -125,7 +125,7 @@ fn counts_other_unavailable_nodes() {
             "worker1 is about to be deleted",
         ),
         (
-            "other taints are none of ours",
+            "other taints are ignored",
             |c| {
                 let mut other = node("worker1");
                 other["spec"]["taints"] =
@@ -141,7 +141,7 @@ fn counts_other_unavailable_nodes() {
             |c| c.facts.maintenances = good(&[run("worker3", "Settling")]),
             Block,
             TooManyUnavailable,
-            "worker3 is in flight (Maintenance worker3-1, Settling)",
+            "worker3 is under maintenance (Maintenance worker3-1, Settling)",
         ),
         (
             "held is in flight",
@@ -180,7 +180,7 @@ fn counts_other_unavailable_nodes() {
             },
             Block,
             TooManyUnavailable,
-            "gone is in flight",
+            "gone is under maintenance",
         ),
         (
             "one node counts once",
@@ -191,7 +191,7 @@ fn counts_other_unavailable_nodes() {
             },
             Status::Pass,
             Reason::Passed,
-            "1 other node is unavailable, fewer than 2",
+            "1 other node is unavailable (limit 2)",
         ),
         (
             "two of two",
@@ -201,10 +201,11 @@ fn counts_other_unavailable_nodes() {
             },
             Block,
             TooManyUnavailable,
-            "2 other nodes are unavailable, allowed are fewer than 2 (max_unavailable): worker1 is cordoned; worker3 is NotReady",
+            "2 other nodes are unavailable, which reaches the limit of 2 (max_unavailable): worker1 is \
+             cordoned; worker3 is NotReady",
         ),
         (
-            "an ignored worker does not count, however it is away",
+            "an ignored worker does not count, for any reason",
             |c| {
                 c.settings.limits.ignore_nodes = vec!["worker3".into()];
                 c.facts.nodes = good(&[node("worker1"), node("worker2"), cordoned(not_ready(worker("worker3")))]);
@@ -225,21 +226,22 @@ fn counts_other_unavailable_nodes() {
             "worker3 is cordoned",
         ),
         (
-            "B15: a second server, whatever the limit",
+            "a second server, whatever the limit",
             |c| {
                 c.settings.limits.max_unavailable = 5;
                 c.facts.nodes = good(&[node("worker1"), node("worker2"), not_ready(node("worker3"))]);
             },
             Block,
             TooManyUnavailable,
-            "worker2 is a control-plane node, and so must no other one be unavailable: worker3 is NotReady",
+            "worker2 is a control-plane node, so all other control-plane nodes must be available: worker3 is \
+             NotReady",
         ),
         (
-            "a limit of nothing",
+            "a limit of 0",
             |c| c.settings.limits.max_unavailable = 0,
             Block,
             TooManyUnavailable,
-            "0 other nodes are unavailable, allowed are fewer than 0 (max_unavailable)",
+            "0 other nodes are unavailable, which reaches the limit of 0 (max_unavailable)",
         ),
     ];
     check(&rows);
@@ -261,42 +263,42 @@ fn kureds_lock() {
     const OURS: &str = r#"{"nodeID":"maint:worker3","maint":{"maintenance":"u-1"}}"#;
     let rows: [Row; 18] = [
         (
-            "our own hold",
+            "this run's entry",
             |c| {
                 c.run = Some(crate::gates::RunContext { maintenance_uid: "u-1".into(), ..Default::default() });
                 lock(c, OURS);
             },
             Status::Pass,
             Reason::Passed,
-            "nobody else",
+            "no other holder",
         ),
         (
-            "a hold of another record, gone",
+            "the entry of a deleted Maintenance",
             |c| lock(c, OURS),
             Block,
             Reason::KuredLockHeldByMaint,
-            "a run of ours that is gone holds kured's lock",
+            "a deleted Maintenance holds kured's lock",
         ),
         (
-            "single: a hold of a run beside this one",
+            "single: the entry of a concurrent run",
             |c| beside(c, OURS),
             Block,
             Reason::KuredLockHeldByMaint,
-            "the run worker3-1 of node worker3 (Returning) holds",
+            "Maintenance worker3-1 (node worker3, Returning) holds",
         ),
         (
-            "multi: a hold of a run beside this one",
+            "multi: the entry of a concurrent run",
             |c| beside(c, &format!(r#"{{"maxOwners":2,"locks":[{OURS}]}}"#)),
             Status::Pass,
             Reason::Passed,
             "1 other node",
         ),
         (
-            "multi: a slot of a run of ours beside this one",
+            "multi: kured's slot for a concurrent run",
             |c| beside(c, r#"{"maxOwners":2,"locks":[{"nodeID":"worker3"}]}"#),
             Status::Pass,
             Reason::Passed,
-            "1 other node is unavailable, fewer than 2",
+            "1 other node is unavailable (limit 2)",
         ),
         (
             "single: it has no second slot",
@@ -313,19 +315,20 @@ fn kureds_lock() {
             "node worker1 holds kured's lock on DaemonSet kube-system/kured, since 2026-11-30T00:50:00Z",
         ),
         (
-            "B19, I12: expired, and the node is still there",
+            "expired, and the node is still there",
             |c| lock(c, &format!(r#"{{"nodeID":"worker1","created":"{}","TTL":1000000000}}"#, ago(600))),
             Block,
             KuredLockHeld,
-            "(expired by its TTL, which proves nothing about the node)",
+            "(TTL expired, but the node may still be down)",
         ),
-        ("held by the target", |c| lock(c, r#"{"nodeID":"worker2"}"#), Status::Pass, Reason::Passed, "nobody else"),
+        ("held by the target", |c| lock(c, r#"{"nodeID":"worker2"}"#), Status::Pass, Reason::Passed, "no other holder"),
         (
             "kured#478: held by a node that is gone",
             |c| lock(c, &format!(r#"{{"nodeID":"old","created":"{}","TTL":0}}"#, ago(600))),
             Status::Warn,
             KuredLockHeld,
-            "kured's lock on DaemonSet kube-system/kured names old, since 2026-11-30T00:50:00Z, and there is no such node",
+            "kured's lock on DaemonSet kube-system/kured is held by old, since 2026-11-30T00:50:00Z, but that \
+             node does not exist",
         ),
         (
             "held by a node whose object cannot be read: it exists",
@@ -344,9 +347,15 @@ fn kureds_lock() {
             |c| lock(c, r#"{"nodeID":"manual"}"#),
             Block,
             KuredLockHeld,
-            "a person holds kured's lock on DaemonSet kube-system/kured by hand (nodeID `manual`), no time given",
+            "kured's lock on DaemonSet kube-system/kured is held manually (nodeID `manual`), no timestamp",
         ),
-        ("released, multi", |c| lock(c, r#"{"maxOwners":2,"locks":[]}"#), Status::Pass, Reason::Passed, "nobody else"),
+        (
+            "released, multi",
+            |c| lock(c, r#"{"maxOwners":2,"locks":[]}"#),
+            Status::Pass,
+            Reason::Passed,
+            "no other holder",
+        ),
         (
             "multi: the target and another one",
             |c| lock(c, r#"{"maxOwners":2,"locks":[{"nodeID":"worker2"},{"nodeID":"worker3"}]}"#),
@@ -359,10 +368,10 @@ fn kureds_lock() {
             |c| lock(c, r#"{"maxOwners":2,"locks":[{"nodeID":"worker2"},{"nodeID":"worker2"}]}"#),
             Status::Pass,
             Reason::Passed,
-            "nobody else",
+            "no other holder",
         ),
         (
-            "S12: garbage",
+            "garbage",
             |c| lock(c, "held by anna"),
             Status::Unknown,
             Reason::KuredLockUnreadable,
@@ -380,7 +389,7 @@ fn kureds_lock() {
             "node worker3 holds kured's lock on DaemonSet kube-system/kured-gpu",
         ),
         (
-            "the annotation alone is a wish",
+            "the annotation alone is only a request",
             |c| {
                 let mut other = node("worker1");
                 other["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": ago(60)});
@@ -388,7 +397,7 @@ fn kureds_lock() {
             },
             Status::Pass,
             Reason::Passed,
-            "nobody else",
+            "no other holder",
         ),
     ];
     check(&rows);
@@ -399,35 +408,35 @@ fn unreadable_sources() {
     use {Reason::ObservationFailed, Status::Unknown};
     let rows: [Row; 11] = [
         (
-            "records not asked, in a look at a dump",
+            "Maintenances not queried, in a dump",
             |c| c.facts.maintenances = Observation::NotAsked,
             Status::Pass,
             Reason::Passed,
             "0 other nodes",
         ),
         (
-            "records not asked in a run",
+            "Maintenances not queried in a run",
             |c| {
                 c.moment = Moment::Handover;
                 c.facts.maintenances = Observation::NotAsked;
             },
             Unknown,
             Reason::NotAsked,
-            "nothing asked for maintenances",
+            "no data for maintenances: not queried",
         ),
         (
             "nodes failed",
             |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() },
             Unknown,
             ObservationFailed,
-            "nodes could not be read (timeout): 5 s",
+            "cannot read nodes (timeout): 5 s",
         ),
         (
-            "nodes not asked",
+            "nodes not queried",
             |c| c.facts.nodes = Observation::NotAsked,
             Unknown,
             Reason::NotAsked,
-            "nothing asked for nodes",
+            "no data for nodes: not queried",
         ),
         (
             "DaemonSets failed: the lock is not known",
@@ -437,14 +446,14 @@ fn unreadable_sources() {
             },
             Unknown,
             ObservationFailed,
-            "daemon-sets could not be read (forbidden): 403",
+            "cannot read daemon-sets (forbidden): 403",
         ),
         (
-            "DaemonSets absent: built in, so the answer is wrong",
+            "DaemonSets absent: built in, so the response is invalid",
             |c| c.facts.daemon_sets = Observation::Absent { at: now() },
             Unknown,
             ObservationFailed,
-            "the API says that daemon-sets do not exist, although the kind is built in",
+            "the API server reports that daemon-sets do not exist, although the kind is built in",
         ),
         (
             "no CRD, no runs",
@@ -454,14 +463,14 @@ fn unreadable_sources() {
             "0",
         ),
         (
-            "records failed",
+            "Maintenances failed",
             |c| {
                 c.facts.maintenances =
                     Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }
             },
             Unknown,
             ObservationFailed,
-            "maintenances could not be read (server): 500",
+            "cannot read maintenances (server): 500",
         ),
         (
             "a block wins over an unknown",
@@ -474,7 +483,7 @@ fn unreadable_sources() {
             "worker3 is cordoned; and 1 more",
         ),
         (
-            "an odd node",
+            "a malformed node",
             |c| {
                 let mut odd = node("worker3");
                 odd["spec"]["unschedulable"] = json!("false");
@@ -489,7 +498,7 @@ fn unreadable_sources() {
             |c| c.now = now() + jiff::SignedDuration::from_secs(31),
             Unknown,
             Reason::ObservationStale,
-            "what is known of nodes is 31 s old, allowed are 30 s",
+            "data for nodes is stale: 31s old (limit 30s)",
         ),
     ];
     check(&rows);
@@ -502,15 +511,14 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
         case.facts.nodes = known(&[node("worker1"), node("worker2"), other.clone()]);
         case.evaluate(&GATE)
     };
-    // A field that is not there or null means false to Kubernetes, and an object that lacks all of spec's members is
-    // one without a cordon.
+    // Kubernetes treats an absent or null `spec.unschedulable` as false.
     mutation::check(
         &cordoned(node("worker3")),
         &["/spec/unschedulable deleted", "/spec/unschedulable nulled"],
         with_other,
     );
     mutation::check(&not_ready(node("worker3")), &[], with_other);
-    // A node without the role's label is no control-plane node, and the limit alone decides.
+    // Without the role label the node is a worker, so only the limit applies.
     let second_server = |other: &Value| {
         let mut case = case();
         case.settings.limits.max_unavailable = 2;
@@ -532,7 +540,7 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
         case.facts.maintenances = known(std::slice::from_ref(run));
         case.evaluate(&GATE)
     };
-    // Creating a record drops its status: without one, or without a phase, it is Pending.
+    // A new Maintenance has no status. Without a status or a phase, it is Pending.
     mutation::check(
         &run("worker3", "Draining"),
         &["/status deleted", "/status nulled", "/status/phase deleted", "/status/phase nulled"],
@@ -546,7 +554,7 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
     };
     let entry = json!({"nodeID": "worker3", "metadata": {"unschedulable": false}, "created": ago(9), "TTL": 0});
     mutation::check(&entry, &[], with_lock);
-    // An entry that is taken out of the list is a lock that was given back.
+    // Removing an entry from the list releases that lock.
     mutation::check(&json!({"maxOwners": 2, "locks": [entry]}), &["/locks/0 deleted"], with_lock);
 
     let with_kured = |kured: &Value| {
@@ -554,7 +562,7 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
         case.facts.daemon_sets = known(std::slice::from_ref(kured));
         case.evaluate(&GATE)
     };
-    // No annotation, no lock: kured gives a single lock back by deleting it.
+    // kured releases a single-owner lock by deleting the annotation.
     mutation::check(
         &kured(Some(r#"{"nodeID":"worker3"}"#)),
         &[

@@ -1,4 +1,4 @@
-//! The table of gate `gitops`.
+//! Tests for gate `gitops`.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use super::GATE;
 use crate::api::{Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Observation};
 
-/// An object that is applied.
+/// A reconciled object.
 fn applied(kind: &str, name: &str) -> Value {
     json!({
         "kind": kind,
@@ -57,8 +57,8 @@ fn handover(case: &mut Case) {
 const TABLE: Table = Table(&GATE, flux);
 
 const HEALTHY: &[Row] = &[
-    ("all applied", |_| {}, start, Status::Pass, Reason::Passed, "all 3 objects of Flux are applied"),
-    ("at handover, where the settings want it", |_| {}, handover, Status::Pass, Reason::Passed, "all 3"),
+    ("all applied", |_| {}, start, Status::Pass, Reason::Passed, "3 Flux objects reconciled"),
+    ("at handover, if configured", |_| {}, handover, Status::Pass, Reason::Passed, "3 Flux objects"),
     (
         "not installed",
         |w| {
@@ -76,7 +76,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "all 2 objects of Flux are applied",
+        "2 Flux objects reconciled",
     ),
     (
         "nothing to apply",
@@ -87,10 +87,10 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "all 0 objects",
+        "0 Flux objects reconciled",
     ),
     (
-        "at work without a change (Reconciling beside Ready)",
+        "reconciling without a change (Reconciling beside Ready)",
         |w| {
             let conditions = apps(w)["status"]["conditions"].as_array_mut().expect("a list");
             conditions.push(json!({"type": "Reconciling", "status": "True", "reason": "Progressing"}));
@@ -98,7 +98,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "all 3",
+        "3 Flux objects",
     ),
     (
         "being deleted",
@@ -109,10 +109,10 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "all 3",
+        "3 Flux objects",
     ),
     (
-        "who applies the node and kured",
+        "owners of the node and kured",
         |w| {
             w.named(SourceId::Nodes, "worker2")["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] =
                 json!("nodes");
@@ -127,8 +127,8 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "; Kustomization flux-system/nodes applies Node worker2; HelmRelease kube-system/kured applies DaemonSet \
-         kube-system/kured",
+        "; Kustomization flux-system/nodes manages Node worker2; HelmRelease kube-system/kured manages \
+         DaemonSet kube-system/kured",
     ),
     (
         "suspended on purpose",
@@ -139,7 +139,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Warn,
         Reason::GitOpsSuspended,
-        "Kustomization flux-system/apps is suspended: nothing of it is applied until somebody resumes it",
+        "Kustomization flux-system/apps is suspended: Flux applies no changes until it is resumed",
     ),
 ];
 
@@ -153,7 +153,7 @@ const UNHEALTHY: &[Row] = &[
         "Kustomization flux-system/apps is failing (HealthCheckFailed: timeout waiting for: [Deployment/web",
     ),
     (
-        "a HelmRelease has given up",
+        "a HelmRelease is stalled",
         |w| {
             ready(longhorn(w), "False", "UpgradeFailed", "Helm upgrade failed\nwith a page of text");
             let conditions = longhorn(w)["status"]["conditions"].as_array_mut().expect("a list");
@@ -181,15 +181,15 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::GitOpsReconciling,
-        "HelmRelease flux-system/longhorn is being applied (Progressing: Running 'upgrade' action",
+        "HelmRelease flux-system/longhorn is reconciling (Progressing: Running 'upgrade' action",
     ),
     (
-        "a change that was not looked at yet",
+        "a generation that was not observed yet",
         |w| apps(w)["metadata"]["generation"] = json!(6),
         start,
         Status::Block,
         Reason::GitOpsReconciling,
-        "Kustomization flux-system/apps is being applied (ReconciliationSucceeded: Applied revision",
+        "Kustomization flux-system/apps is reconciling (ReconciliationSucceeded: Applied revision",
     ),
     (
         "just created",
@@ -197,7 +197,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::GitOpsReconciling,
-        "Kustomization flux-system/apps is being applied",
+        "Kustomization flux-system/apps is reconciling",
     ),
 ];
 
@@ -206,12 +206,12 @@ fn findings_follow_the_object_status() {
     TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
     for row in HEALTHY.iter().chain(UNHEALTHY) {
         let name = row.0;
-        let by_default = GATE.evaluate(&TABLE.case(row).input()).expect("asked");
-        assert!(!by_default.blocks(), "{name}: by default it stops nobody");
+        let by_default = GATE.evaluate(&TABLE.case(row).input()).expect("a finding");
+        assert!(!by_default.blocks(), "{name}: does not block by default");
     }
 }
 
-/// What may go without a stop: the end of what was done, and why that is right.
+/// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
 const ALLOWED: &[(&str, &str)] = &[("status.conditions.1 deleted", "it is not stalled any more")];
 
 #[test]
@@ -264,5 +264,5 @@ fn unreadable_source_is_unknown() {
     let mut case = flux().case();
     handover(&mut case);
     case.facts.flux_kustomizations = Observation::NotAsked;
-    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run always asks");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run requires data");
 }

@@ -1,4 +1,4 @@
-//! Table of gate `kubelet-reachability`.
+//! Tests for gate `kubelet-reachability`.
 
 mod caveats;
 
@@ -13,7 +13,7 @@ use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 
 const SERVERS: [&str; 3] = NODES;
 
-/// The text of a tunnel that is not there, as kube-apiserver 1.34 gives it.
+/// The error that kube-apiserver 1.34 returns for a missing tunnel.
 const NO_TUNNEL: &str =
     "error dialing backend: proxy error from 127.0.0.1:6443 while dialing 10.0.0.3:10250, code 502: 502 Bad Gateway";
 
@@ -26,8 +26,8 @@ fn api_server(name: &str) -> ApiServer {
     }
 }
 
-/// Rows of servers, columns of nodes: `.` green, `x` broken, `u` unhealthy, `d` server down, `?` unknown, a blank for
-/// a cell that was not asked.
+/// Builds a matrix with one row per server and one column per node: `.` reachable, `x` broken, `u` unhealthy, `d`
+/// server down, `?` unknown, and a space for a path that was not probed.
 fn matrix(case: &mut Case, nodes: &[&str], rows: &[&str]) {
     let mut cells = Vec::new();
     for (server, row) in SERVERS.into_iter().zip(rows) {
@@ -106,15 +106,15 @@ fn detail(case: &mut Case, server: &str, node: &str, text: &str) {
 fn start() {
     let rows: [Row; 16] = [
         (
-            "all green",
+            "all reachable",
             ALL_REACHABLE,
             UNCHANGED,
             Pass,
             Reason::Passed,
-            "all 9 paths from 3 API servers to the kubelets are whole",
+            "9 paths from 3 API servers to the kubelets reachable",
         ),
         (
-            "B02: one pair, before anything is touched",
+            "one path, before the run starts",
             &["..x", "...", "..."],
             UNCHANGED,
             Block,
@@ -122,7 +122,7 @@ fn start() {
             "API server worker1 has no session to worker3's agent (broken: error dialing",
         ),
         (
-            "B02: and whom to suspect",
+            "names the likely cause",
             &["..x", "...", "..."],
             UNCHANGED,
             Block,
@@ -130,7 +130,7 @@ fn start() {
             "; every other pair works; making worker3's agent connect again (on k3s: restart k3s-agent there, on a server k3s) is what helped in known cases; maint will not do it",
         ),
         (
-            "B02: a long text is cut where it is shown, and not where it is judged",
+            "long details are truncated for display only",
             &["..x", "...", "..."],
             |c| {
                 detail(
@@ -145,7 +145,7 @@ fn start() {
             "API server worker1 has no session to worker3's agent (broken: no tunnel (HTTP 500: xxx",
         ),
         (
-            "B01: a server that came late",
+            "a server that came late",
             &[".xx", "...", "..."],
             UNCHANGED,
             Block,
@@ -153,7 +153,7 @@ fn start() {
             "API server worker1 reaches no other node's kubelet by a fresh connection",
         ),
         (
-            "B03: cells that flap, red in this sweep",
+            "flapping paths that fail in this sweep",
             &[".x.", "..x", "..."],
             UNCHANGED,
             Block,
@@ -161,7 +161,7 @@ fn start() {
             "API server worker1 has no session to worker2's agent",
         ),
         (
-            "B06: a column partly red, by the supervisor's own port",
+            "a partly broken column, on the supervisor port",
             &["..x", "..x", "..."],
             |c| {
                 detail(
@@ -176,7 +176,7 @@ fn start() {
             "no other API server than its own reaches the kubelet of node worker3 by a fresh connection (broken: proxy error from 127.0.0.1:9345",
         ),
         (
-            "B10: the old text of a session that is not there",
+            "the older error for a missing session",
             &["..x", "...", "..."],
             |c| detail(c, "worker1", "worker3", "failed to find Session for client worker3"),
             Block,
@@ -184,12 +184,12 @@ fn start() {
             "(broken: failed to find Session for client worker3)",
         ),
         (
-            "B11: a certificate of another node is no expired one",
+            "another node's certificate is not reported as expired",
             &["..x", "...", "..."],
             |c| detail(c, "worker1", "worker3", "x509: certificate is valid for 127.0.0.1, 10.0.0.1, not 10.0.0.3"),
             Block,
             KubeletUnreachable,
-            "another kubelet than this one answered (half-dead tunnel, or a changed address; no expired certificate)",
+            "a different kubelet responded (stale tunnel or changed address, not an expired certificate)",
         ),
         (
             "a dead kubelet",
@@ -208,7 +208,7 @@ fn start() {
             "everything at once: the network, TLS or rights between API servers and kubelets are the suspect",
         ),
         (
-            "an API server that does not answer: one problem, not three",
+            "an API server that does not respond: one problem, not three",
             &["ddd", "...", "..."],
             UNCHANGED,
             Block,
@@ -224,12 +224,12 @@ fn start() {
             "the kubelet of node worker3 is reached through API server worker1, worker2, worker3, and does not answer that it is healthy (unhealthy: 500 [-]syncloop failed)",
         ),
         (
-            "an answer that proves nothing",
+            "an inconclusive response",
             &["...", ".?.", "..."],
             UNCHANGED,
             Unknown,
             KubeletPathUnknown,
-            "1 of 9 paths could not be judged: API server worker2 to node worker2 (unknown: 403)",
+            "1 of 9 paths could not be checked: API server worker2 to node worker2 (unknown: 403)",
         ),
         (
             "the target's own cells count",
@@ -268,12 +268,12 @@ fn paths_missing_from_the_sweep() {
             UNCHANGED,
             Unknown,
             KubeletPathUnknown,
-            "3 of 9 paths could not be judged",
+            "3 of 9 paths could not be checked",
         ),
-        ("a row", &["...", "...", "   "], UNCHANGED, Unknown, KubeletPathUnknown, "3 of 9 paths could not be judged"),
-        ("all of it", &["", "", ""], UNCHANGED, Unknown, KubeletPathUnknown, "9 of 9 paths could not be judged"),
+        ("a row", &["...", "...", "   "], UNCHANGED, Unknown, KubeletPathUnknown, "3 of 9 paths could not be checked"),
+        ("all of it", &["", "", ""], UNCHANGED, Unknown, KubeletPathUnknown, "9 of 9 paths could not be checked"),
         (
-            "B01: a server that stopped is still expected, whatever the sweep has",
+            "a server that stopped is still expected, whatever the sweep has",
             &["...", "...", "   "],
             |c| {
                 let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("a matrix") };
@@ -289,15 +289,15 @@ fn paths_missing_from_the_sweep() {
             |c| c.facts.api_servers = Observation::Known { value: vec![], at: now() },
             Unknown,
             KubeletPathUnknown,
-            "no API server is known, so no path can be judged",
+            "no API server is known, so no path can be checked",
         ),
         (
-            "the API servers were not asked",
+            "the API servers were not queried",
             ALL_REACHABLE,
             |c| c.facts.api_servers = Observation::NotAsked,
             Unknown,
             Reason::NotAsked,
-            "nothing asked for api-servers",
+            "no data for api-servers: not queried",
         ),
         (
             "the sweep failed",
@@ -308,7 +308,7 @@ fn paths_missing_from_the_sweep() {
             },
             Unknown,
             Reason::ObservationFailed,
-            "matrix could not be read (forbidden): nodes/proxy",
+            "cannot read matrix (forbidden): nodes/proxy",
         ),
     ];
     check(Moment::Start, &rows);
@@ -316,17 +316,17 @@ fn paths_missing_from_the_sweep() {
     let not_asked = |c: &mut Case| c.facts.matrix = Observation::NotAsked;
     check(
         Moment::Start,
-        &[("a dump", ALL_REACHABLE, not_asked, NotApplicable, Reason::NotAsked, "only a live cluster can say")],
+        &[("a dump", ALL_REACHABLE, not_asked, NotApplicable, Reason::NotAsked, "requires a live cluster")],
     );
-    let message = "nothing asked for matrix";
-    check(Moment::Verify, &[("a run always asks", ALL_REACHABLE, not_asked, Unknown, Reason::NotAsked, message)]);
+    let message = "no data for matrix: not queried";
+    check(Moment::Verify, &[("a run requires data", ALL_REACHABLE, not_asked, Unknown, Reason::NotAsked, message)]);
 
     let mut old = case(Moment::Start, ALL_REACHABLE);
     let Observation::Known { at, .. } = &mut old.facts.matrix else { panic!("a matrix") };
     *at = now() - jiff::SignedDuration::from_secs(61);
     let finding = old.evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Unknown, Reason::ObservationStale));
-    assert_eq!(finding.message, "what is known of matrix is 61 s old, allowed are 60 s");
+    assert_eq!(finding.message, "data for matrix is stale: 1m1s old (limit 1m)");
 }
 
 #[test]
@@ -346,23 +346,30 @@ fn worse_of_two_results_for_a_path_counts() {
 fn handover_leaves_the_target_out() {
     let rows: [Row; 4] = [
         (
-            "all green",
+            "all reachable",
             ALL_REACHABLE,
             UNCHANGED,
             Pass,
             Reason::Passed,
-            "all 4 paths from 3 API servers to the kubelets are whole (without worker2)",
+            "4 paths from 3 API servers to the kubelets reachable (without worker2)",
         ),
-        ("only the target's are red", &[".x.", "xxx", ".x."], UNCHANGED, Pass, Reason::Passed, "all 4 paths"),
         (
-            "another pair",
+            "only the target's paths are broken",
+            &[".x.", "xxx", ".x."],
+            UNCHANGED,
+            Pass,
+            Reason::Passed,
+            "4 paths from 3 API servers to the kubelets reachable",
+        ),
+        (
+            "another path",
             &["..x", "...", "..."],
             UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 has no session to worker3's agent",
         ),
-        ("another pair is unknown", &["..?", "...", "..."], UNCHANGED, Unknown, KubeletPathUnknown, "1 of 4 paths"),
+        ("another path is unknown", &["..?", "...", "..."], UNCHANGED, Unknown, KubeletPathUnknown, "1 of 4 paths"),
     ];
     check(Moment::Handover, &rows);
 }
@@ -370,9 +377,16 @@ fn handover_leaves_the_target_out() {
 #[test]
 fn verify() {
     let rows: [Row; 13] = [
-        ("all green", ALL_REACHABLE, UNCHANGED, Pass, Reason::Passed, "all 9 paths"),
         (
-            "unknown before the run is no excuse for a red one",
+            "all reachable",
+            ALL_REACHABLE,
+            UNCHANGED,
+            Pass,
+            Reason::Passed,
+            "9 paths from 3 API servers to the kubelets reachable",
+        ),
+        (
+            "a path that was unknown before the run blocks when broken",
             &["..x", "...", "..."],
             |c| {
                 let mut old = overridden("worker1", "worker3");
@@ -384,7 +398,7 @@ fn verify() {
             "maint will not do it",
         ),
         (
-            "B01: the target came late",
+            "the target came late",
             &["...", "x.x", "..."],
             UNCHANGED,
             Block,
@@ -392,7 +406,7 @@ fn verify() {
             "every other pair works; worker2 came late and its peers never dialled it: restarting k3s on worker2, else k3s or k3s-agent on its peers, one at a time, is what helped in known cases",
         ),
         (
-            "B05, B09: the target's tunnels",
+            "the target's tunnels",
             &[".x.", "...", "..."],
             UNCHANGED,
             Block,
@@ -400,7 +414,7 @@ fn verify() {
             "API server worker1 has no session to worker2's agent",
         ),
         (
-            "any other pair while both its ends are Ready",
+            "any other path while both its ends are Ready",
             &["..x", "...", "..."],
             UNCHANGED,
             Block,
@@ -413,10 +427,10 @@ fn verify() {
             |c| not_ready(c, "worker3"),
             Warn,
             APIServerUnreachable,
-            "node worker3 is not Ready, which does not keep worker2 cordoned; no other node starts",
+            "node worker3 is not Ready, which blocks other runs but does not keep worker2 cordoned",
         ),
         (
-            "that excuses no other pair",
+            "that exempts no other path",
             &["..x", "x.x", "dd."],
             |c| not_ready(c, "worker3"),
             Block,
@@ -424,15 +438,15 @@ fn verify() {
             "API server worker2 reaches no other node's kubelet",
         ),
         (
-            "what the sweep lacks of a node that is not Ready",
+            "unprobed paths of a node that is not Ready",
             &[".. ", ".. ", "   "],
             |c| not_ready(c, "worker3"),
             Warn,
             KubeletPathUnknown,
-            "5 of 9 paths could not be judged",
+            "5 of 9 paths could not be checked",
         ),
         (
-            "the target's own pairs are never left out",
+            "the target's own paths are never exempt",
             &[".x.", ".x.", ".x."],
             |c| not_ready(c, "worker2"),
             Block,
@@ -440,7 +454,7 @@ fn verify() {
             "no API server reaches the kubelet of node worker2",
         ),
         (
-            "a pair of the target is unknown",
+            "a path of the target is unknown",
             &[".?.", "...", "..."],
             UNCHANGED,
             Unknown,
@@ -448,7 +462,7 @@ fn verify() {
             "1 of 9 paths",
         ),
         (
-            "the target's API server does not answer",
+            "the target's API server does not respond",
             &["...", "ddd", "..."],
             UNCHANGED,
             Block,
@@ -456,15 +470,15 @@ fn verify() {
             "API server worker2 does not answer, so no kubelet is reached through it (worker2:6443, ",
         ),
         (
-            "B03: red before the run, and waived",
+            "broken before the run and overridden",
             &["..x", "...", "..."],
             |c| c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }),
             Warn,
             KubeletUnreachable,
-            "it was so before the run",
+            "already failing before the run",
         ),
         (
-            "another pair was red before the run",
+            "another path was broken before the run",
             &["..x", "...", "..."],
             |c| c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() }),
             Block,
@@ -480,7 +494,7 @@ fn overridden(server: &str, node: &str) -> Finding {
         gate: GateId::KubeletReachability,
         status: Warn,
         reason: KubeletUnreachable,
-        message: "waived".into(),
+        message: "overridden".into(),
         evidence: vec![Evidence::new(
             format!("Node {node}"),
             format!("kubelet through API server {server}"),
@@ -497,9 +511,16 @@ fn overridden(server: &str, node: &str) -> Finding {
 #[test]
 fn settle_checks_all_paths() {
     let rows: [Row; 3] = [
-        ("all green", ALL_REACHABLE, UNCHANGED, Pass, Reason::Passed, "all 9 paths"),
         (
-            "a node that is not Ready is no excuse any more",
+            "all reachable",
+            ALL_REACHABLE,
+            UNCHANGED,
+            Pass,
+            Reason::Passed,
+            "9 paths from 3 API servers to the kubelets reachable",
+        ),
+        (
+            "a node that is not Ready is no longer exempt",
             &["..x", "..x", "..x"],
             |c| not_ready(c, "worker3"),
             Block,
@@ -507,18 +528,18 @@ fn settle_checks_all_paths() {
             "no API server reaches the kubelet of node worker3",
         ),
         (
-            "red before the run",
+            "broken before the run",
             &["..x", "...", "..."],
             |c| c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }),
             Warn,
             KubeletUnreachable,
-            "it was so before the run",
+            "already failing before the run",
         ),
     ];
     check(Moment::Settle, &rows);
 }
 
-/// Two workers beside the three servers; `a4` and `a5` have no API server.
+/// Adds two workers, `a4` and `a5`, to the three servers.
 fn with_workers(case: &mut Case, rows: &[&str]) {
     let names = ["worker1", "worker2", "worker3", "a4", "a5"];
     let documents: Vec<Value> = names
@@ -539,12 +560,12 @@ fn with_workers(case: &mut Case, rows: &[&str]) {
 fn tolerates_failed_workers_below_the_limit() {
     let rows: [Row; 11] = [
         (
-            "all green",
+            "all reachable",
             ALL_REACHABLE,
             |c| with_workers(c, &[".....", ".....", "....."]),
             Pass,
             Reason::Passed,
-            "all 15 paths",
+            "15 paths from 3 API servers to the kubelets reachable",
         ),
         (
             "one worker and a limit of 1",
@@ -563,7 +584,7 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Warn,
             KubeletUnreachable,
-            "fewer than 2 workers may fail (max_unavailable)",
+            "tolerated while fewer than 2 workers fail (max_unavailable)",
         ),
         (
             "two workers of two",
@@ -588,7 +609,7 @@ fn tolerates_failed_workers_below_the_limit() {
             "API server worker1 has no session to worker3's agent",
         ),
         (
-            "an API server that does not answer, strictly",
+            "an API server that does not respond, strictly",
             ALL_REACHABLE,
             |c| {
                 c.settings.limits.max_unavailable = 9;
@@ -611,7 +632,7 @@ fn tolerates_failed_workers_below_the_limit() {
             "API server worker1 has no session to a4's agent",
         ),
         (
-            "an ignored worker is not asked",
+            "an ignored worker is not checked",
             ALL_REACHABLE,
             |c| {
                 c.settings.limits.ignore_nodes = vec!["a4".into(), "worker3".into()];
@@ -619,10 +640,10 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Unknown,
             KubeletPathUnknown,
-            "1 of 12 paths could not be judged: API server worker3 to node a5 (not in the sweep)",
+            "1 of 12 paths could not be checked: API server worker3 to node a5 (not in the sweep)",
         ),
         (
-            "too large to be asked in full: the column of the target",
+            "too large for a full sweep: the column of the target",
             ALL_REACHABLE,
             |c| {
                 with_workers(c, &["...  ", ".....", "...  "]);
@@ -630,10 +651,10 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Pass,
             Reason::Passed,
-            "all 7 paths with an end on worker2 are whole; 15 are more than are asked in full",
+            "7 paths involving worker2 reachable; the full matrix of 15 is too large to probe",
         ),
         (
-            "too large, and one of the target's is red",
+            "too large, and one of the target's paths is broken",
             &[".x.", "...", "..."],
             |c| only_around(c, "worker2"),
             Block,
@@ -646,13 +667,13 @@ fn tolerates_failed_workers_below_the_limit() {
             |c| only_around(c, "worker3"),
             Unknown,
             KubeletPathUnknown,
-            "4 of 9 paths could not be judged: API server worker1 to node worker1 (not in the sweep)",
+            "4 of 9 paths could not be checked: API server worker1 to node worker1 (not in the sweep)",
         ),
     ];
     check(Moment::Start, &rows);
 }
 
-/// Leaves what the sweep of a large matrix asks: the pairs with an end on this node.
+/// Keeps only the paths that involve this node, as the sweep of a large matrix does.
 fn only_around(case: &mut Case, node: &str) {
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
     value.cells.retain(|cell| cell.node == node || cell.server == node);
@@ -673,7 +694,7 @@ fn a_server_outside_the_cluster_has_no_diagonal() {
 
 #[test]
 fn only_a_reachable_path_passes() {
-    // Every cell in turn takes every verdict, or is gone: only green goes on, at every moment that asks for the pair.
+    // Give each cell every verdict in turn, or remove it. Only a reachable path may pass.
     for moment in [Moment::Start, Moment::Verify, Moment::Settle] {
         for index in 0..9 {
             for verdict in CellVerdict::ALL.iter().copied().map(Some).chain([None]) {

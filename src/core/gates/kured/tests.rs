@@ -1,4 +1,4 @@
-//! Table of gate `kured`.
+//! Tests for gate `kured`.
 
 use serde_json::{Value, json};
 
@@ -65,7 +65,7 @@ fn check(rows: &[Row], configure: impl Fn(&mut Case)) {
 fn checks_the_kured_pod_on_the_target() {
     use {Reason::*, Status::*};
     let rows: [Row; 22] = [
-        ("healthy", |_| {}, Pass, Passed, "kured 1.23.0 on worker2 asks maint every 1m"),
+        ("healthy", |_| {}, Pass, Passed, "kured 1.23.0 on worker2 queries maint every 1m"),
         (
             "not installed",
             |w| w.of(SourceId::DaemonSets).clear(),
@@ -78,24 +78,24 @@ fn checks_the_kured_pod_on_the_target() {
             |w| w.of(SourceId::KuredPods).retain(|pod| pod["spec"]["nodeName"] != "worker2"),
             Block,
             KuredPodNotReady,
-            "no pod of kured runs on worker2: it will never come for this node",
+            "no kured pod is running on worker2, so kured cannot reboot it",
         ),
         (
             "its pod is not Ready",
             |w| pod(w)["status"]["conditions"][0]["status"] = json!("False"),
             Block,
             KuredPodNotReady,
-            "Pod kube-system/kured-worker2, the kured of worker2, is not Ready",
+            "Pod kube-system/kured-worker2 (kured on worker2) is not Ready",
         ),
         (
-            "its pod is on its way out",
+            "its pod is terminating",
             |w| pod(w)["metadata"]["deletionTimestamp"] = json!(ago(5)),
             Block,
             KuredPodNotReady,
             "is being deleted",
         ),
         (
-            "V12: a second kured on the node",
+            "a second kured on the node",
             |w| {
                 let mut second = kured_pod("worker2");
                 second["metadata"]["name"] = json!("left-over");
@@ -104,17 +104,17 @@ fn checks_the_kured_pod_on_the_target() {
             },
             Block,
             KuredTwiceOnNode,
-            "2 kureds run on worker2: kube-system/kured-worker2, kube-system/left-over",
+            "2 kured pods are running on worker2: kube-system/kured-worker2, kube-system/left-over",
         ),
         (
-            "R10: a rollout: not every pod is new",
+            "a rollout: not every pod is new",
             |w| w.named(SourceId::DaemonSets, "kured")["status"]["updatedNumberScheduled"] = json!(2),
             Block,
             KuredRollingOut,
             "DaemonSet kube-system/kured is being rolled out (2 of 3 pods updated, generation 2 of 2)",
         ),
         (
-            "R10: a rollout that has not begun",
+            "a rollout that has not begun",
             |w| w.named(SourceId::DaemonSets, "kured")["metadata"]["generation"] = json!(3),
             Block,
             KuredRollingOut,
@@ -149,7 +149,7 @@ fn checks_the_kured_pod_on_the_target() {
             "",
         ),
         (
-            "another node's kured is its own affair",
+            "kured on another node is ignored",
             |w| w.named(SourceId::KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]),
             Pass,
             Passed,
@@ -157,7 +157,7 @@ fn checks_the_kured_pod_on_the_target() {
         ),
         ("a filter", |w| args(w, &["--alert-filter-regexp=maint"]), Block, KuredFilterHidesAnswer, "overlooks our no"),
         (
-            "I: the lock before the question",
+            "a version that locks before it queries",
             |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"),
             Block,
             KuredVersionUnsupported,
@@ -171,7 +171,7 @@ fn checks_the_kured_pod_on_the_target() {
             KuredWindowTooNarrow,
             "which opens at 2026-11-30T02:00:00Z",
         ),
-        ("R5: a TTL", |w| args(w, &["--lock-ttl=30m"]), Warn, KuredSettingRisky, "lets others take its lock after 30m"),
+        ("a TTL", |w| args(w, &["--lock-ttl=30m"]), Warn, KuredSettingRisky, "lets others take its lock after 30m"),
         (
             "a block and two warnings",
             |w| args(w, &["--lock-ttl=30m", "--force-reboot", "--prometheus-url="]),
@@ -194,11 +194,11 @@ fn checks_the_kured_pod_on_the_target() {
             "the container runs another program",
         ),
         (
-            "a pod that has ended is none",
+            "a finished pod is ignored",
             |w| pod(w)["status"]["phase"] = json!("Failed"),
             Block,
             KuredPodNotReady,
-            "no pod of kured runs on worker2",
+            "no kured pod is running on worker2",
         ),
     ];
     check(&rows, |_| {});
@@ -219,24 +219,24 @@ fn checks_the_lock() {
             "",
         ),
         (
-            "S9, V9: multi under concurrency 1",
+            "multi under concurrency 1",
             |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#),
             Block,
             KuredLockFormat,
-            "has not the format of --concurrency 1: kured never takes it",
+            "has the wrong format for --concurrency 1: kured can never acquire it",
         ),
         (
-            "S8: single under concurrency 2",
+            "single under concurrency 2",
             |w| {
                 concurrency(w, 2);
                 lock(w, r#"{"nodeID":"manual"}"#);
             },
             Block,
             KuredLockFormat,
-            "has not the format of --concurrency 2: kured writes it over at once",
+            "has the wrong format for --concurrency 2: kured will overwrite it",
         ),
         (
-            "R8: two pools freeze each other",
+            "two pools freeze each other",
             |w| {
                 let mut second = w.named(SourceId::DaemonSets, "kured").clone();
                 second["metadata"]["name"] = json!("kured-gpu");
@@ -248,42 +248,42 @@ fn checks_the_lock() {
             "run with --concurrency 1 and 2",
         ),
         (
-            "our hold of another record",
+            "the entry of another Maintenance",
             |w| {
                 lock(w, &maint_entry("u-3"));
                 *w.of(SourceId::Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
             },
             Block,
             KuredLockHeldByMaint,
-            "the run worker3-1 of node worker3 (BackingOut) holds kured's lock on DaemonSet kube-system/kured, until it is over \
-             and kured on worker3 has asked again",
+            "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet kube-system/kured \
+             until it finishes and kured on worker3 has queried maint again",
         ),
         (
-            "our hold of a record that is gone",
+            "the entry of a deleted Maintenance",
             |w| lock(w, &maint_entry("u-9")),
             Block,
             KuredLockHeldByMaint,
-            "`maint lock release --holder maint:worker3` frees it",
+            "release it with `maint lock release --holder maint:worker3`",
         ),
-        ("our own hold", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
-        ("a foreign holder is told elsewhere", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
+        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
+        ("a foreign holder is reported by gate exclusive", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
         (
-            "R6: a ghost in the only slot",
+            "a deleted node in the only slot",
             |w| lock(w, r#"{"nodeID":"gone","TTL":0}"#),
             Block,
             KuredLockHeld,
-            "names gone, which is no node, and has no free slot: kured on worker2 would never take it; `maint lock release \
-             --holder gone` frees it",
+            "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free slot, \
+             and holder gone is not a node; release it with `maint lock release --holder gone`",
         ),
         (
-            "R6: a ghost that kured itself takes for expired",
+            "a deleted node whose entry has expired",
             |w| lock(w, r#"{"nodeID":"gone","created":"2020-01-01T00:00:00Z","TTL":1000}"#),
             Pass,
             Passed,
             "",
         ),
         (
-            "R6: a ghost beside a free slot",
+            "a deleted node beside a free slot",
             |w| {
                 concurrency(w, 2);
                 lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#);
@@ -293,18 +293,18 @@ fn checks_the_lock() {
             "",
         ),
         (
-            "R6: a ghost and a node in both slots",
+            "a deleted node and a node in both slots",
             |w| {
                 concurrency(w, 2);
                 lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#);
             },
             Block,
             KuredLockHeld,
-            "names gone, which is no node",
+            "holder gone is not a node",
         ),
-        ("garbage is told elsewhere", |w| lock(w, "held by anna"), Pass, Passed, ""),
+        ("garbage is reported by gate exclusive", |w| lock(w, "held by anna"), Pass, Passed, ""),
         (
-            "R9: Flux strips what kubectl set",
+            "Flux strips what kubectl set",
             |w| {
                 let kured = w.named(SourceId::DaemonSets, "kured");
                 kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"});
@@ -312,7 +312,8 @@ fn checks_the_lock() {
             },
             Warn,
             KuredLockStripped,
-            "Flux will take kured's lock off DaemonSet kube-system/kured at its next reconciliation: `kubectl-annotate` set it",
+            "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: \
+             `kubectl-annotate` set it",
         ),
     ];
     check(&rows, |case| {
@@ -337,7 +338,7 @@ fn applies_only_when_kured_reboots_the_node() {
     type Configure = fn(&mut Case);
     let run = |action| Some(RunContext { maintenance_uid: "uid-run".into(), action, ..RunContext::default() });
     let rows: [(&str, Option<RunContext>, Configure, Status); 6] = [
-        ("a look without a run", None, |_| {}, Status::Block),
+        ("a check outside a run", None, |_| {}, Status::Block),
         (
             "a scope that reboots nothing",
             None,
@@ -346,7 +347,7 @@ fn applies_only_when_kured_reboots_the_node() {
         ),
         ("kured acts", run(Some(Action::Kured)), |case| case.trigger = Trigger::Manual, Status::Block),
         ("a pod acts", run(Some(Action::Pod)), |_| {}, Status::NotApplicable),
-        ("a person acts", run(Some(Action::External)), |_| {}, Status::NotApplicable),
+        ("an external action", run(Some(Action::External)), |_| {}, Status::NotApplicable),
         ("an unreadable action", run(None), |_| {}, Status::Block),
     ];
     for (row, context, configure, status) in rows {
@@ -370,26 +371,26 @@ fn unattended_run_needs_a_request_from_kured() {
     };
     let rows: [Row; 6] = [
         (
-            "no word",
+            "no request",
             |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({}))],
             Block,
             KuredWishUnconfirmed,
-            "nothing confirms that kured wants worker2 rebooted: no question of kured",
+            "cannot confirm that kured requested a reboot of worker2: no query from kured",
         ),
-        ("no record", |_| {}, Block, KuredWishUnconfirmed, "no question of kured"),
+        ("no Maintenance", |_| {}, Block, KuredWishUnconfirmed, "no query from kured"),
         (
-            "its question",
+            "its query",
             |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("kured"))],
             Pass,
             Passed,
             "",
         ),
         (
-            "a question from elsewhere",
+            "a query from another source",
             |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))],
             Block,
             KuredWishUnconfirmed,
-            "that did not come from kured's pod or node",
+            "did not come from kured's pod or node",
         ),
         (
             "its annotation",
@@ -402,7 +403,7 @@ fn unattended_run_needs_a_request_from_kured() {
             "",
         ),
         (
-            "an unreadable question",
+            "an unreadable query",
             |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": "{}"}))],
             Block,
             KuredWishUnconfirmed,
@@ -410,7 +411,7 @@ fn unattended_run_needs_a_request_from_kured() {
         ),
     ];
     check(&rows, start);
-    // A person needs no wish of kured, and neither does the hand-over: there the plan waits for a question.
+    // A manual run needs no request from kured. Neither does the hand-over, where the plan waits for a query.
     for configure in
         [(|case: &mut Case| case.trigger = Trigger::Manual) as fn(&mut Case), |case| case.moment = Moment::Handover]
     {
@@ -429,30 +430,30 @@ fn unattended_run_needs_a_request_from_kured() {
 fn settle_requires_the_lock_to_be_released() {
     use {Reason::*, Status::*};
     let rows: [Row; 9] = [
-        ("no lock at all", |_| {}, NotApplicable, NotInstalled, "there is no lock of kured"),
-        ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), Pass, Passed, "no longer names worker2"),
-        ("our own hold", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
+        ("no lock at all", |_| {}, NotApplicable, NotInstalled, "no kured lock exists"),
+        ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), Pass, Passed, "is not held by worker2"),
+        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
         ("another node's", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
         (
-            "kured has not given it back",
+            "kured has not released it",
             |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":0}}"#, ago(600))),
             Block,
             KuredLockNotReleased,
-            "kured on worker2 has not given its lock on DaemonSet kube-system/kured back",
+            "kured on worker2 has not released its lock on DaemonSet kube-system/kured",
         ),
         (
-            "I12: expired while it was away",
+            "expired while the node was down",
             |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":1000000000}}"#, ago(600))),
             Block,
             KuredLockNotReleased,
-            "it has expired, and kured will not give it back",
+            "it has expired, so kured will not release it",
         ),
         (
-            "another record's hold",
+            "another Maintenance's entry",
             |w| lock(w, &maint_entry("u-9")),
             Block,
             KuredLockHeldByMaint,
-            "a run of ours that is gone",
+            "a deleted Maintenance",
         ),
         ("garbage", |w| lock(w, "held by anna"), Unknown, KuredLockUnreadable, "is no JSON"),
         (
@@ -466,7 +467,7 @@ fn settle_requires_the_lock_to_be_released() {
             },
             Block,
             KuredLockNotReleased,
-            "has not given its lock",
+            "has not released its lock",
         ),
     ];
     check(&rows, |case| {
@@ -474,7 +475,7 @@ fn settle_requires_the_lock_to_be_released() {
         case.run =
             Some(RunContext { maintenance_uid: "uid-run".into(), action: Some(Action::Pod), ..RunContext::default() });
     });
-    // What was so at the start only warns.
+    // A problem that existed at the start only warns.
     let evidence =
         Evidence::new("DaemonSet kube-system/kured", format!("metadata.annotations[{LOCK}]"), "maint:worker3", "");
     let old = Finding {
@@ -506,17 +507,21 @@ fn unreadable_source_is_unknown() {
         case.facts.kured_pods = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }
     };
     let rows: [(&str, Configure, &str); 4] = [
-        ("pods failed", failed, "kured-pods could not be read (forbidden): 403"),
-        ("pods not asked", |case| case.facts.kured_pods = Observation::NotAsked, "nothing asked for kured-pods"),
+        ("pods failed", failed, "cannot read kured-pods (forbidden): 403"),
+        (
+            "pods not queried",
+            |case| case.facts.kured_pods = Observation::NotAsked,
+            "no data for kured-pods: not queried",
+        ),
         (
             "pods absent",
             |case| case.facts.kured_pods = Observation::Absent { at: now() },
-            "the API says that kured-pods do not exist",
+            "the API server reports that kured-pods do not exist",
         ),
         (
-            "DaemonSets not asked",
+            "DaemonSets not queried",
             |case| case.facts.daemon_sets = Observation::NotAsked,
-            "nothing asked for daemon-sets",
+            "no data for daemon-sets: not queried",
         ),
     ];
     for (row, configure, message) in rows {
@@ -529,10 +534,10 @@ fn unreadable_source_is_unknown() {
 #[test]
 fn mutations_do_not_turn_a_block_into_a_pass() {
     let mut world = World::healthy().with_kured();
-    // With the URL of another node: each part of it, of its pod and of its DaemonSet is spoilt in turn.
+    // Use another node's URL, then mutate each field of the pod and the DaemonSet in turn.
     pod(&mut world)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1");
     let left = survivors(&GATE, &world, |_| {});
-    // Without a container there is no kured; without its DaemonSet's, none is installed.
+    // Without the DaemonSet's containers, kured counts as not installed.
     let allowed = [
         "daemon-sets kured: spec.template.spec.containers",
         "daemon-sets kured: spec.template.spec",
@@ -544,8 +549,8 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
 
 #[test]
 fn only_harmless_pod_mutations_pass() {
-    // Spoilt parts of the target's pod may stop the run or not matter; a changed flag must not turn into its default
-    // unseen. Deleting a word is the one way to unset a flag.
+    // A mutation of the target's pod must block or be harmless. A flag must never silently revert to its default,
+    // unless its argument is deleted.
     let healthy = World::healthy().with_kured();
     let document = kured_pod("worker2");
     let mut passing = Vec::new();
@@ -568,9 +573,9 @@ fn only_harmless_pod_mutations_pass() {
         "status.containerStatuses",
         "spec.containers.0.name",
         "spec.containers.0.command.1",
-        // The run checks the sentinel, where it needs one.
+        // The run checks the sentinel if it needs one.
         "spec.containers.0.volumeMounts",
-        // Without a command the image's own program runs, which is kured.
+        // Without a command, the image's entrypoint runs, which is kured.
         "spec.containers.0.command deleted",
         "spec.containers.0.command nulled",
         "spec.containers.0.args.1 deleted",

@@ -1,14 +1,14 @@
-//! Longhorn's verdict on the drain of the target, foretold before the cordon.
+//! Predicts, before the cordon, whether Longhorn will allow the target to be drained.
 //!
-//! It lifts the budget of an instance manager when the node is cordoned, no engine is left there, and its
-//! `node-drain-policy` is content with the replicas there (longhorn-manager, `canDeleteInstanceManagerPDB`).
+//! Longhorn removes an instance manager's budget when the node is cordoned, no engine is left there, and the replicas
+//! there satisfy `node-drain-policy` (`canDeleteInstanceManagerPDB` in longhorn-manager).
 
 use super::super::support::longhorn_settings::{DrainPolicy, Setting};
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{Node, Replica, Volume};
 
-/// The type of a ticket that a person or a script made through Longhorn's API or page.
+/// The type of a ticket that was created through Longhorn's API or UI.
 const MANUAL_TICKET: &str = "longhorn-api";
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
@@ -23,7 +23,8 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
         .map(|volume| (*volume, system.replicas_of(volume)))
         .filter(|(volume, _)| volume.metadata.deletion_timestamp.is_none())
         .filter_map(|(volume, replicas)| Some((volume, *replicas.iter().find(here)?, replicas)))
-        // Never used, it holds nothing (longhorn#2673); an erasure-coded volume is not judged by replicas.
+        // A replica that was never used has no data (longhorn#2673). Erasure-coded volumes are not evaluated by their
+        // replicas.
         .filter(|(_, replica, _)| replica.healthy_at.is_some() || replica.failed_at.is_some())
         .collect();
     if held.is_empty() {
@@ -32,7 +33,8 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     let (policy, policy_name) = match system.settings.drain_policy() {
         Ok(policy) => policy,
         Err(why) if drains => {
-            let message = format!("whether Longhorn lets {} be drained cannot be told: {why}", system.input.target);
+            let message =
+                format!("cannot determine whether Longhorn will allow the drain of {}: {why}", system.input.target);
             let evidence = Evidence::new("Setting node-drain-policy", "value", why, "a known policy");
             return problems.push(Problem::new(Status::Unknown, Reason::LonghornDrainRefused, message, evidence));
         }
@@ -52,7 +54,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     }
 }
 
-/// A volume that a person attached stays where it is (harvester#6264), but where Longhorn is told to let go of it.
+/// A manually attached volume stays attached (harvester#6264), unless Longhorn is configured to detach it.
 fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem> {
     let setting = "detach-manually-attached-volumes-when-cordoned";
     let configured = system.settings.get(setting, "v1");
@@ -67,7 +69,8 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
         let claim = system.volume(volume).and_then(|volume| volume.claim.as_deref());
         let label = claim.map_or_else(|| volume.clone(), |claim| format!("{volume} ({claim})"));
         let message = format!(
-            "volume {label} is attached to {target} by hand, which no drain ends: detach it there, or set {setting}"
+            "volume {label} is manually attached to {target}, and a drain does not detach it; detach it or \
+             enable {setting}"
         );
         let object = format!("VolumeAttachment {}/{volume}", system.input.settings.longhorn.namespace);
         let evidence = Evidence::new(object, "spec.attachmentTickets", MANUAL_TICKET, "csi-attacher, or another node");
@@ -80,7 +83,8 @@ fn is_healthy(replica: &Replica) -> bool {
     replica.healthy_at.is_some() && replica.failed_at.is_none()
 }
 
-/// Whether Longhorn counts this copy: on a schedulable node, with an instance manager that runs and has its budget.
+/// Whether Longhorn counts this replica. It must be on a schedulable node whose instance manager is running and has a
+/// budget.
 fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
     let manager = |one: &&&crate::facts::longhorn::InstanceManager| {
         one.kind != "engine" && one.state == "running" && system.is_protected(one)
@@ -88,13 +92,14 @@ fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
     system.nodes.is_schedulable(&replica.node) && system.managers_on(&replica.node).iter().any(|one| manager(&one))
 }
 
-/// The good copies of a volume that are not on the target.
+/// The healthy replicas of a volume that are not on the target.
 fn other_replicas<'r>(system: &System<'_>, all: &'r [&'r Replica]) -> impl Iterator<Item = &'r Replica> {
     let target = system.input.target.to_owned();
     all.iter().copied().filter(move |replica| replica.node != target && is_healthy(replica))
 }
 
-/// A replica whose other copies are good and schedulable (else `longhorn-volumes` speaks) and not counted by Longhorn.
+/// Reports a replica whose peers are healthy and schedulable but not counted by Longhorn. Gate `longhorn-volumes`
+/// covers the other cases.
 fn check_protected_peer(
     system: &System<'_>,
     replica: &Replica,
@@ -109,16 +114,16 @@ fn check_protected_peer(
     let nodes: Vec<&str> = elsewhere.iter().map(|other| other.node.as_str()).collect();
     let (name, target) = (&replica.metadata.name, system.input.target);
     let message = format!(
-        "Longhorn would hold the drain of {target}: replica {name} has no pdb on another node ({}: no instance manager \
-         that runs and has its budget), and node-drain-policy is {policy_name}",
+        "Longhorn would block the drain of {target}: replica {name} has no protected peer (no running instance \
+         manager with a PodDisruptionBudget on {}), and node-drain-policy is {policy_name}",
         nodes.join(", ")
     );
     let object = format!("Replica {}", replica.metadata.full_name());
-    let evidence = Evidence::new(object, "protected copies on other nodes", "none", "at least one");
+    let evidence = Evidence::new(object, "protected replicas on other nodes", "none", "at least one");
     Some(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence))
 }
 
-/// The policies that move replicas away once the node is cordoned, and end the drain only then.
+/// Checks the policies that evict replicas after the cordon and block the drain until that is done.
 fn check_evictions(
     system: &System<'_>,
     held: &[(&Volume, &Replica, &[&Replica])],
@@ -133,8 +138,8 @@ fn check_evictions(
         .collect();
     let Some((_, first, _)) = moving.first() else { return };
     let target = system.input.target;
-    // A copy beyond the number wanted, as an eviction that was called off leaves one, is deleted and needs no place
-    // (longhorn-manager, `cleanupExtraHealthyReplicas`).
+    // Longhorn deletes a surplus replica, such as one left by a canceled eviction, so it needs no new node
+    // (`cleanupExtraHealthyReplicas` in longhorn-manager).
     let is_spare = |volume: &Volume, all: &[&Replica]| {
         let counted = other_replicas(system, all).filter(|one| is_counted(system, one)).count();
         i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
@@ -144,23 +149,21 @@ fn check_evictions(
     if let Some((_, replica, _)) = stuck.filter(|_| drains) {
         let name = &replica.metadata.name;
         let message = format!(
-            "Longhorn would hold the drain of {target}: replica {name} has no other node to move to, and \
+            "Longhorn would block the drain of {target}: replica {name} has no other node to move to, and \
              node-drain-policy is {policy_name}"
         );
         let object = format!("Replica {}", replica.metadata.full_name());
         let evidence = Evidence::new(object, "nodes that could take it", "none", "at least one");
         problems.push(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence));
     }
-    let count = moving.len();
-    let message = format!(
-        "the cordon of {target} makes Longhorn move {count} replicas away (node-drain-policy is {policy_name})"
-    );
+    let count = crate::text::count(moving.len(), "replica");
+    let message = format!("cordoning {target} makes Longhorn evict {count} (node-drain-policy is {policy_name})");
     let object = format!("Replica {}", first.metadata.full_name());
-    let evidence = Evidence::new(object, "spec.nodeID", target, "stays, with another policy");
+    let evidence = Evidence::new(object, "spec.nodeID", target, "unchanged, with a different policy");
     problems.push(Problem::new(Status::Warn, Reason::LonghornCordonMovesReplicas, message, evidence));
 }
 
-/// Whether a node could take another replica of a volume.
+/// Whether another node can host a new replica of the volume.
 fn can_place_replica(system: &System<'_>, volume: &Volume, all: &[&Replica]) -> bool {
     let soft = match volume.soft_anti_affinity.as_str() {
         "enabled" => true,

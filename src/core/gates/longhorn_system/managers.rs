@@ -1,4 +1,4 @@
-//! Instance managers: running where they must, and none that keeps its budget for ever.
+//! Checks that instance managers are running where required, and that none would keep its budget indefinitely.
 
 use super::super::support::longhorn_settings::Setting;
 use super::system::{Problem, Selection, System};
@@ -16,7 +16,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     }
 }
 
-/// At settle the target's instance manager must run again; before, it goes down with the node.
+/// The target's instance manager is only required at settle, because it goes down with the node.
 fn is_required_on(system: &System<'_>, node: &str) -> bool {
     system.is_checked(node) && (!system.is_target(node) || system.input.moment == Moment::Settle)
 }
@@ -33,18 +33,19 @@ fn engine(manager: &InstanceManager) -> &str {
     if manager.data_engine.is_empty() { "v1" } else { &manager.data_engine }
 }
 
-/// It never ends by itself while it lists instances, and Longhorn counts on what it says (longhorn#10833).
+/// An instance manager of a deleted node is never removed while it lists instances, and Longhorn relies on its status
+/// (longhorn#10833).
 fn on_deleted_node(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     if manager.node.is_empty() || !system.nodes.is_gone(&manager.node) {
         return None;
     }
     let (name, node) = (&manager.metadata.name, &manager.node);
-    let message = format!("instance manager {name} is of node {node}, which Kubernetes does not know");
+    let message = format!("instance manager {name} belongs to node {node}, which does not exist in Kubernetes");
     let evidence = Evidence::new(object(manager), "spec.nodeID", node, "a Node that exists");
     Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerOrphaned, message, evidence))
 }
 
-/// One that does not run: of no weight where it is an empty leftover beside one that does (an upgrade of Longhorn).
+/// Reports an instance manager that is not running, unless it is an empty leftover of an upgrade next to a running one.
 fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     let node = &manager.node;
     if manager.state == "running" || !is_required_on(system, node) || system.nodes.is_gone(node) {
@@ -56,12 +57,12 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
         return None;
     }
     let (name, state) = (&manager.metadata.name, &manager.state);
-    let message = format!("instance manager {name} on {node} is {state}");
+    let message = format!("instance manager {name} on {node} is in state {state}");
     let evidence = Evidence::new(object(manager), "status.currentState", state, "running");
     Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerNotRunning, message, evidence))
 }
 
-/// Every Ready node has one, but where data engine v1 is off and v2 is kept away from the node.
+/// Every Ready node needs a running instance manager, unless data engine v1 is disabled and v2 is not used on the node.
 fn none_running(system: &System<'_>, node: &str) -> Option<Problem> {
     let here = || system.managers_on(node).iter();
     let ready = system.members.get(node).is_some_and(|member| member.is("Ready"));
@@ -73,27 +74,28 @@ fn none_running(system: &System<'_>, node: &str) -> Option<Problem> {
     if here().any(|manager| manager.state != "running")
         || (empty && system.settings.get("v1-data-engine", "v1") == Setting::Value("false".to_owned()))
     {
-        // The first was told by itself.
+        // `not_running` already reports the first case.
         return None;
     }
-    let message = format!("no instance manager runs on {node}: no volume can use its replicas");
+    let message = format!("no instance manager is running on {node}, so no volume can use its replicas");
     let evidence = Evidence::new(format!("Node {node}"), "running instance managers", "none", "at least one");
     Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerNotRunning, message, evidence))
 }
 
-/// The budget stays while an engine is listed, and an engine that is not attached here never leaves by a drain.
+/// The budget remains while an engine is listed, and a drain does not remove an engine whose volume is not attached
+/// here.
 fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     let input = system.input;
     let drains_this_node =
         input.moment == Moment::Start && input.strategy == Strategy::Drain && system.is_target(&manager.node);
-    // A post-check names it while there is time: nothing is broken before that node's next drain.
+    // A post-check only warns, because nothing breaks until the node's next drain.
     let status = match drains_this_node {
         true => Status::Block,
         false if input.target == crate::gates::NO_NODE => Status::Warn,
         false => return None,
     };
     let foreign = |name: &str| match system.volume_of_engine(name) {
-        // Between two states, or between two nodes, gate `longhorn-volumes` speaks.
+        // Gate `longhorn-volumes` reports volumes that are migrating or in transition.
         Some(volume) if !volume.migration_node.is_empty() => None,
         Some(volume) if volume.state == "attached" && volume.current_node != manager.node => {
             Some(format!("whose volume is attached to {}", volume.current_node))
@@ -104,7 +106,8 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
     };
     let (name, why) = manager.engines.iter().find_map(|name| Some((name, foreign(name)?)))?;
     let message = format!(
-        "instance manager {} on {} still lists engine {name}, {why}: its budget would hold the drain for ever",
+        "instance manager {} on {} still lists engine {name}, {why}; its PodDisruptionBudget would block the \
+         drain indefinitely",
         manager.metadata.name, manager.node
     );
     let evidence = Evidence::new(object(manager), "status.instanceEngines", name, "engines of volumes attached here");

@@ -1,4 +1,4 @@
-//! Longhorn's nodes and their disks.
+//! Checks Longhorn's nodes and their disks.
 
 use super::system::{Problem, Selection, System, not_true};
 use crate::api::{Evidence, Moment, Reason, Status};
@@ -18,7 +18,7 @@ fn check_node(system: &System<'_>, member: &Node, problems: &mut Vec<Problem>) {
     let ready = not_ready(system, member);
     let is_ready = ready.is_none();
     problems.extend(ready);
-    // A node that is not Ready says nothing of its disks any more.
+    // The disk status of a node that is not Ready is stale.
     if moment == Moment::Verify || !is_ready {
         return;
     }
@@ -41,47 +41,48 @@ fn not_ready(system: &System<'_>, member: &Node) -> Option<Problem> {
     let (value, since) = not_true(member.condition("Ready"))?;
     let message = if system.nodes.is_gone(name) {
         format!(
-            "Longhorn has a node {name} that Kubernetes does not know: {value}; if it never comes back, delete it there"
+            "Longhorn node {name} does not exist in Kubernetes: {value}; if it will not return, delete it in \
+             Longhorn"
         )
     } else {
-        format!("Longhorn says that node {name} is not Ready: {value}")
+        format!("Longhorn node {name} is not Ready: {value}")
     };
     let evidence = Evidence::new(object(member), "status.conditions[Ready]", value, "True");
     Some(Problem { since, ..Problem::new(Status::Block, Reason::LonghornNodeNotReady, message, evidence) })
 }
 
-/// What holds data and is no node of Longhorn: nobody there could lift a budget or take a replica back.
+/// Reports a node that hosts Longhorn data but has no Longhorn Node. It cannot release a budget or accept replicas.
 fn check_missing_nodes(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     for node in &selection.nodes {
         let manager = system.managers_on(node).first().map(|manager| &manager.metadata.name);
         let replica = system.replicas_on(node).first().map(|replica| &replica.metadata.name);
         let Some(holder) = manager.or(replica) else { continue };
-        // What is left of a node that is gone is told by its replicas and instance managers.
+        // A deleted node is reported through its replicas and instance managers.
         let covered = node.is_empty() || system.has_member(node) || system.nodes.is_gone(node);
         if covered || !system.is_checked(node) {
             continue;
         }
-        let message = format!("Longhorn has {holder} on {node}, and no node of that name");
-        let evidence = Evidence::new(format!("Node {node}"), "nodes.longhorn.io", "missing", "a node of Longhorn");
+        let message = format!("{holder} is on {node}, which is not a Longhorn node");
+        let evidence = Evidence::new(format!("Node {node}"), "nodes.longhorn.io", "missing", "a Longhorn node");
         problems.push(Problem::new(Status::Block, Reason::LonghornNodeNotReady, message, evidence));
     }
 }
 
-/// Right after the uncordon Longhorn lags behind by its own resync (30 s).
+/// After the uncordon, Longhorn can lag by its resync period of 30s.
 fn not_schedulable(member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
     let (value, since) = not_true(member.condition("Schedulable"))?;
-    let message = format!("Longhorn places no replica on {name} yet: Schedulable is {value}");
+    let message = format!("Longhorn cannot schedule replicas on {name} yet: Schedulable is {value}");
     let evidence = Evidence::new(object(member), "status.conditions[Schedulable]", value, "True");
     Some(Problem { since, ..Problem::new(Status::Block, Reason::LonghornNotSchedulable, message, evidence) })
 }
 
-/// A disk that is not Ready holds no good replica. One without room is a nuisance before the night, and what keeps the
-/// target's replicas from coming back after it.
+/// A disk that is not Ready has no usable replicas. A full disk only warns at start, but at settle it prevents the
+/// target's replicas from being rebuilt.
 fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem> {
     let (name, moment) = (&member.metadata.name, system.input.moment);
     let target = system.is_target(name);
-    let label = format!("disk {} of {name}", disk.name);
+    let label = format!("disk {} on {name}", disk.name);
     let evidence = |condition: &str, value: &str| {
         Evidence::new(
             object(member),
@@ -91,14 +92,14 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
         )
     };
     if disk.conditions.is_none() {
-        let message = format!("Longhorn has not reported on {label}");
+        let message = format!("Longhorn reports no status for {label}");
         let evidence = evidence("Ready", "missing");
         return Some(Problem::new(Status::Unknown, Reason::LonghornDiskNotReady, message, evidence));
     }
     if let Some((value, since)) = not_true(disk.condition("Ready")) {
-        // The target's own sickness does not forbid its cure.
+        // An unhealthy disk on the target must not block the maintenance that may fix it.
         let status = if target && moment == Moment::Start { Status::Warn } else { Status::Block };
-        let message = format!("Longhorn's {label} is not Ready: {value}");
+        let message = format!("Longhorn {label} is not Ready: {value}");
         let problem = Problem::new(status, Reason::LonghornDiskNotReady, message, evidence("Ready", &value));
         return Some(Problem { since, ..problem });
     }
@@ -107,12 +108,13 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
     }
     let (value, since) = not_true(disk.condition("Schedulable"))?;
     let status = if target && moment == Moment::Settle { Status::Block } else { Status::Warn };
-    let message = format!("Longhorn's {label} takes no new replica: Schedulable is {value}");
+    let message = format!("Longhorn {label} accepts no new replicas: Schedulable is {value}");
     let problem = Problem::new(status, Reason::LonghornNotSchedulable, message, evidence("Schedulable", &value));
     Some(Problem { since, ..problem })
 }
 
-/// Replicas that are to leave a node or a disk. A wish that has been granted, with nothing left there, moves nothing.
+/// Reports replicas that are being evicted from a node or a disk. An eviction request with no replicas left is
+/// complete.
 fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
     let here = || system.replicas_on(name).iter();
@@ -124,14 +126,14 @@ fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     } else {
         let disk = member.disks.iter().find(from_disk)?;
         let count = here().filter(|replica| may_hold(disk, &replica.disk)).count();
-        (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} of {name}", disk.name), count)
+        (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} on {name}", disk.name), count)
     };
-    let message = format!("Longhorn is moving replicas away from {from}: {count} left there");
-    let evidence = Evidence::new(object(member), field, "true", "false, or no replica left there");
+    let message = format!("Longhorn is evicting replicas from {from} ({count} remaining)");
+    let evidence = Evidence::new(object(member), field, "true", "false, or no replicas remaining");
     Some(Problem::new(Status::Block, Reason::LonghornEvicting, message, evidence))
 }
 
-/// A disk without a report may hold any replica of its node, and a replica that names no disk may be on any.
+/// A disk without a UUID may contain any replica of its node, and a replica without a disk may be on any disk.
 fn may_hold(disk: &Disk, of_replica: &str) -> bool {
     disk.uuid.is_empty() || of_replica.is_empty() || of_replica == disk.uuid
 }

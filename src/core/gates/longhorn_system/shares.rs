@@ -1,4 +1,4 @@
-//! Shared volumes (RWX): their share manager is a pod without a budget, and serves over NFS.
+//! Checks shared (RWX) volumes. Their share manager is a pod that serves NFS and has no budget.
 
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status};
@@ -27,7 +27,8 @@ fn evidence(volume: &Volume, field: &str, value: &str, wanted: &str) -> Evidence
     Evidence::new(format!("Volume {}", volume.metadata.full_name()), field, value, wanted)
 }
 
-/// Clients hang or go read-only without it (longhorn#9022). One that nobody asked for is stopped.
+/// Without the share manager, clients hang or become read-only (longhorn#9022). A share manager without clients is
+/// stopped by design.
 fn not_running(system: &System<'_>, volume: &Volume) -> Option<Problem> {
     let wanted = || {
         let of = system.attachments_of(volume).iter();
@@ -41,19 +42,19 @@ fn not_running(system: &System<'_>, volume: &Volume) -> Option<Problem> {
         "" => "not set",
         state => state,
     };
-    let message = format!("shared volume {} is attached, and its share manager is {state}", label(volume));
+    let message = format!("shared volume {} is attached, but its share manager state is {state}", label(volume));
     let evidence = evidence(volume, "status.shareState", state, "running");
     Some(Problem::new(Status::Block, Reason::LonghornShareNotRunning, message, evidence))
 }
 
-/// It moves with the drain, and its clients elsewhere wait meanwhile.
+/// The share manager moves during the drain, and its clients on other nodes stall until it is back.
 fn on_target(system: &System<'_>, volume: &Volume) -> Option<Problem> {
     if volume.access_mode != "rwx" || !system.is_target(&volume.current_node) {
         return None;
     }
     let target = &volume.current_node;
     let message = format!(
-        "shared volume {} is served from {target}: its clients on other nodes wait while it moves",
+        "shared volume {} is served from {target}; its clients on other nodes will stall while it moves",
         label(volume)
     );
     let evidence = evidence(volume, "status.currentNodeID", target, "another node");

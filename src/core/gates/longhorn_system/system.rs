@@ -1,4 +1,4 @@
-//! What is known of Longhorn's own parts, indexed, and the words for it.
+//! An indexed view of Longhorn's components.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,15 +12,15 @@ use crate::api::{Evidence, Moment, Reason, SourceId, Status};
 use crate::facts::longhorn::{Attachment, Engine, InstanceManager, Node, Replica, Volume};
 use crate::facts::{Condition, Item, Listed, TriState};
 
-/// One thing that is wrong.
+/// A problem that the gate found.
 #[derive(Debug)]
 pub(super) struct Problem {
     pub status: Status,
     pub reason: Reason,
     pub message: String,
-    /// Since when, where Longhorn tells.
+    /// When the problem started, if Longhorn reports that.
     pub since: Option<Timestamp>,
-    /// What it was seen on; the first is also what the baseline of a run is compared by.
+    /// The evidence. The first entry is also compared with the run's baseline.
     pub evidence: Vec<Evidence>,
 }
 
@@ -30,17 +30,17 @@ impl Problem {
     }
 }
 
-/// What is judged: all of Longhorn, or what concerns one node. Look-ups go to the [`System`] either way.
+/// The objects to check: all of Longhorn, or those that affect one node. Lookups always use the [`System`].
 #[derive(Default)]
 pub(super) struct Selection<'a> {
-    /// Names of Longhorn's nodes and of those that hold something of it.
+    /// The names of Longhorn's nodes and of other nodes that host Longhorn objects.
     pub nodes: Vec<&'a str>,
     pub managers: Vec<&'a InstanceManager>,
     pub volumes: Vec<&'a Volume>,
     pub attachments: Vec<&'a Attachment>,
 }
 
-/// Objects by a name that they share.
+/// Objects grouped by a key.
 struct Groups<'a, T>(BTreeMap<&'a str, Vec<&'a T>>);
 
 impl<'a, T> Groups<'a, T> {
@@ -61,7 +61,7 @@ impl<'a, T> Groups<'a, T> {
     }
 }
 
-/// All that the gate reads. A list that could not be read is empty and incomplete here; the draft holds the unknown.
+/// Everything that the gate reads. An unreadable list is empty and incomplete here, and the draft contains the unknown.
 pub(super) struct System<'a> {
     pub input: &'a GateInput<'a>,
     pub nodes: NodeIndex<'a>,
@@ -76,11 +76,11 @@ pub(super) struct System<'a> {
     replicas_by_node: Groups<'a, Replica>,
     managers_by_node: Groups<'a, InstanceManager>,
     engines: BTreeMap<&'a str, &'a Engine>,
-    /// Whether `engines` and `volumes` are all that there are.
+    /// Whether `engines` and `volumes` are complete.
     pub engines_complete: bool,
-    /// Names of Longhorn's nodes that could not be decoded: they are there all the same.
+    /// The names of Longhorn nodes that exist but could not be decoded.
     unreadable: BTreeSet<&'a str>,
-    /// Names of the budgets in Longhorn's namespace; none if they could not be read completely.
+    /// The names of the budgets in Longhorn's namespace. `None` if the list is incomplete.
     budgets: Option<BTreeSet<&'a str>>,
     ignored: BTreeSet<&'a str>,
 }
@@ -90,7 +90,7 @@ fn or_empty<T>(list: Option<List<'_, T>>) -> List<'_, T> {
 }
 
 impl<'a> System<'a> {
-    /// Reads what the moment needs. None without the nodes.
+    /// Reads what the moment needs. Returns `None` if the Kubernetes nodes are unreadable.
     pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>, members: Vec<&'a Node>) -> Option<Self> {
         let (facts, because) = (input.facts, "Longhorn is installed");
         let nodes = NodeIndex::read(draft, input);
@@ -127,7 +127,7 @@ impl<'a> System<'a> {
         system.replicas = Groups::by(staying, |replica| &replica.volume);
         system.replicas_by_node = Groups::by(system.replicas.0.values().flatten().copied(), |replica| &replica.node);
         system.managers_by_node = Groups::by(system.managers.items.iter().copied(), |manager| &manager.node);
-        // Before 1.5 there is no such kind.
+        // This kind does not exist before Longhorn 1.5.
         if let Read::Known(attachments) = draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
             system.attachments = Groups::by(attachments.into_iter(), |one| &one.volume);
         }
@@ -137,7 +137,7 @@ impl<'a> System<'a> {
         Some(system)
     }
 
-    /// All of it.
+    /// Selects every object.
     pub fn select_all(&self) -> Selection<'a> {
         let nodes = self.members.keys().chain(self.managers_by_node.0.keys()).chain(self.replicas_by_node.0.keys());
         Selection {
@@ -163,17 +163,17 @@ impl<'a> System<'a> {
         self.managers_by_node.of(node)
     }
 
-    /// Who wants a volume attached.
+    /// The attachment requests for a volume.
     pub fn attachments_of(&self, volume: &Volume) -> &[&'a Attachment] {
         self.attachments.of(&volume.metadata.name)
     }
 
-    /// The volume of an engine; none where there is no such engine or volume.
+    /// The volume of an engine, if both exist.
     pub fn volume_of_engine(&self, engine: &str) -> Option<&'a Volume> {
         self.volumes.get(self.engines.get(engine)?.volume.as_str()).copied()
     }
 
-    /// The volume of a name.
+    /// Looks up a volume by name.
     pub fn volume(&self, name: &str) -> Option<&'a Volume> {
         self.volumes.get(name).copied()
     }
@@ -183,12 +183,12 @@ impl<'a> System<'a> {
         self.members.contains_key(name) || self.unreadable.contains(name)
     }
 
-    /// A node that the settings say to ignore; control-plane nodes and the target never are.
+    /// Whether the settings ignore this node. Control-plane nodes and the target are never ignored.
     pub fn is_ignored(&self, name: &str) -> bool {
         name != self.input.target && self.ignored.contains(name)
     }
 
-    /// Whether the moment asks about this node: at handover the target is away anyway.
+    /// Whether this node is checked at this moment. Handover skips the target, which is about to go down.
     pub fn is_checked(&self, name: &str) -> bool {
         match self.input.moment {
             Moment::Verify => name == self.input.target,
@@ -201,7 +201,7 @@ impl<'a> System<'a> {
         name == self.input.target
     }
 
-    /// Whether an instance manager has its budget. Where the budgets could not be read the draft is unknown already.
+    /// Whether an instance manager has a budget. If the budgets are unreadable, the draft already has an unknown.
     pub fn is_protected(&self, manager: &InstanceManager) -> bool {
         self.budgets.as_ref().is_none_or(|budgets| budgets.contains(manager.metadata.name.as_str()))
     }
@@ -222,16 +222,18 @@ fn ignored<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     all.iter().map(|node| node.metadata.name.as_str()).filter(|name| !counted.contains(name)).collect()
 }
 
-/// The names of the budgets in Longhorn's namespace. None where they are not all known; the draft says so.
+/// The names of the budgets in Longhorn's namespace. Returns `None` and adds an unknown to the draft if the list is
+/// incomplete.
 fn budgets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
-    let because = "Longhorn protects its instance managers by them";
+    let because = "Longhorn uses them to protect its instance managers";
     let list = required(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets, because)?;
     let namespace = input.settings.longhorn.namespace.as_str();
     let here = list.items.iter().filter(|budget| budget.metadata.namespace == namespace);
     list.complete.then(|| here.map(|budget| budget.metadata.name.as_str()).collect())
 }
 
-/// What a condition says that should be True: `False (KubernetesNodeNotReady)`, `missing`; none where it is True.
+/// Describes a condition that should be True, such as `False (KubernetesNodeNotReady)` or `missing`. Returns `None` if
+/// it is True.
 pub(super) fn not_true(condition: Option<&Condition>) -> Option<(String, Option<Timestamp>)> {
     match condition {
         Some(one) if one.status == TriState::True => None,

@@ -1,5 +1,4 @@
-//! The tables of gate `longhorn-system`: each row bends a whole Longhorn on three nodes in one place. Rows named `B..`
-//! are bugs that people met.
+//! Tests for gate `longhorn-system`. Each row makes one change to a healthy Longhorn on three nodes.
 
 mod rows;
 
@@ -13,11 +12,11 @@ use super::GATE;
 use crate::api::{Finding, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Listed, Observation};
 
-/// Name, what is bent in the cluster and in the question, and the answer.
+/// The name, the cluster mutation, the case mutation and the expected finding.
 const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 
-const DRAINABLE: &str = "all 3 Longhorn nodes are Ready, with what a drain of worker2 needs of them";
-const ALL_READY: &str = "all 3 Longhorn nodes are Ready, with their instance managers and disks";
+const DRAINABLE: &str = "3 Longhorn nodes Ready; Longhorn will allow the drain of worker2";
+const ALL_READY: &str = "3 Longhorn nodes Ready; instance managers and disks are healthy";
 
 fn same(_: &mut World) {}
 fn start(_: &mut Case) {}
@@ -41,11 +40,11 @@ fn settle(case: &mut Case) {
 fn member<'w>(world: &'w mut World, name: &str) -> &'w mut Value {
     world.named(SourceId::LonghornNodes, name)
 }
-/// Sets a condition of a node of Longhorn.
+/// Sets a condition of a Longhorn node.
 fn set_node_condition(world: &mut World, node: &str, kind: &str, status: &str, reason: &str) {
     set(&mut member(world, node)["status"]["conditions"], kind, status, reason);
 }
-/// Sets a condition of its disk.
+/// Sets a condition of the node's default disk.
 fn set_disk_condition(world: &mut World, node: &str, kind: &str, status: &str, reason: &str) {
     set(&mut member(world, node)["status"]["diskStatus"]["default"]["conditions"], kind, status, reason);
 }
@@ -82,7 +81,7 @@ fn without_manager(world: &mut World, node: &str) {
 fn without_replicas(world: &mut World, node: &str) {
     world.of(SourceId::LonghornReplicas).retain(|one| one["spec"]["nodeID"] != node);
 }
-/// A shared volume that is served from `pvc-b`'s node, the target.
+/// Turns `pvc-b` into a shared volume that is served from the target.
 fn share(world: &mut World, state: &str) {
     volume(world, "pvc-b")["spec"]["accessMode"] = json!("rwx");
     volume(world, "pvc-b")["status"]["shareState"] = json!(state);
@@ -100,25 +99,25 @@ fn every_reason_of_the_gate_has_a_row() {
     }
 }
 
-/// What may go without a stop: how what was done ends, and why that is right.
+/// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
 const ALLOWED: &[(&str, &str)] = &[
     ("status.autoEvicting deleted", "Longhorn before 1.6 does not know the field"),
     ("status.autoEvicting nulled", "Longhorn before 1.6 does not know the field"),
-    ("spec.attachmentTickets deleted", "the map is nullable, and without it nobody wants the volume"),
-    ("spec.attachmentTickets nulled", "the map is nullable, and without it nobody wants the volume"),
-    ("spec.attachmentTickets.longhorn-api-1 deleted", "the person has let go of the volume"),
+    ("spec.attachmentTickets deleted", "the map is nullable, and without it no attachment is requested"),
+    ("spec.attachmentTickets nulled", "the map is nullable, and without it no attachment is requested"),
+    ("spec.attachmentTickets.longhorn-api-1 deleted", "the user detached the volume"),
     ("status.instanceEngines deleted", "the map is nullable, and without the entry no engine is listed"),
     ("status.instanceEngines nulled", "the map is nullable, and without the entry no engine is listed"),
     ("status.instanceEngines.pvc-c-e-0 deleted", "without the entry the engine is not listed"),
     ("status.instanceEngines.pvc-z-e-0 deleted", "without the entry the engine is not listed"),
     ("status.instanceEngines.pvc-a-e-0 deleted", "without the entry the engine is not listed"),
-    ("spec.attachmentTickets.csi-attacher-1 deleted", "without a ticket nobody wants the volume"),
+    ("spec.attachmentTickets.csi-attacher-1 deleted", "without a ticket no attachment is requested"),
     ("status.instanceReplicas deleted", "the map is nullable, and without it no replica is listed"),
     ("status.instanceReplicas nulled", "the map is nullable, and without it no replica is listed"),
     ("status.instanceReplicas.some-r-worker3 deleted", "without the entry the replica is not listed"),
-    ("spec.disks deleted", "the map is nullable, and without the disk nothing is asked of it"),
-    ("spec.disks nulled", "the map is nullable, and without the disk nothing is asked of it"),
-    ("spec.disks.default deleted", "without the disk nothing is asked of it"),
+    ("spec.disks deleted", "the map is nullable, and without the disk there is nothing to check"),
+    ("spec.disks nulled", "the map is nullable, and without the disk there is nothing to check"),
+    ("spec.disks.default deleted", "without the disk there is nothing to check"),
     ("metadata.deletionTimestamp deleted", "it is not being deleted"),
     ("metadata.deletionTimestamp nulled", "it is not being deleted"),
 ];
@@ -147,10 +146,10 @@ fn preexisting_problem_warns_unless_worse() {
     for moment in [Moment::Verify, Moment::Settle] {
         let as_then = unhealthy(moment, "False", then.clone());
         assert_eq!(as_then.status, Status::Warn, "{as_then:?}");
-        assert!(as_then.message.ends_with("(as at the start)"), "{}", as_then.message);
-        assert_eq!(unhealthy(moment, "Unknown", then.clone()).status, Status::Block, "another word");
+        assert!(as_then.message.ends_with("(already failing before the run)"), "{}", as_then.message);
+        assert_eq!(unhealthy(moment, "Unknown", then.clone()).status, Status::Block, "a different status");
     }
-    // A full disk of the target warns at the start and holds nobody afterwards.
+    // A full disk on the target warns at start and does not block later.
     let mut full = World::healthy().with_longhorn();
     set_disk_condition(&mut full, "worker2", "Schedulable", "False", "DiskPressure");
     let then = full.case().evaluate(&GATE);
@@ -179,7 +178,7 @@ fn unreadable_sources() {
             Reason::NotInstalled,
         ),
         ("volumes and no nodes", |c| c.facts.longhorn_nodes = absent(), Status::Unknown, Reason::ObservationFailed),
-        ("not asked", |c| c.facts.longhorn_nodes = Observation::NotAsked, Status::NotApplicable, Reason::NotAsked),
+        ("not queried", |c| c.facts.longhorn_nodes = Observation::NotAsked, Status::NotApplicable, Reason::NotAsked),
         ("nodes", |c| c.facts.longhorn_nodes = failed(), Status::Unknown, Reason::ObservationFailed),
         ("core nodes", |c| c.facts.nodes = failed(), Status::Unknown, Reason::ObservationFailed),
         ("managers", |c| c.facts.longhorn_instance_managers = failed(), Status::Unknown, Reason::ObservationFailed),
@@ -201,7 +200,7 @@ fn unreadable_sources() {
     }
 }
 
-/// Quadratic look-ups would make this take minutes.
+/// Quadratic lookups would make this take minutes.
 #[test]
 fn scales_to_five_thousand_volumes() {
     let mut world = World::healthy().with_longhorn();

@@ -1,4 +1,4 @@
-//! An attached volume: its engine, what is at work, its robustness, and its copies.
+//! Checks an attached volume: its engine, operations in progress, robustness and replicas.
 
 use jiff::Timestamp;
 
@@ -29,13 +29,14 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let reported = reported || gone.is_some();
     problems.extend(gone);
     problems.extend(last_on_target(view, nodes, &replicas));
-    // What robustness, a rebuild or a gone node told already need not be counted again.
+    // Skip the count if robustness, a rebuild or a deleted node already explains the problem.
     if !reported && !view.volume.standby {
         problems.extend(too_few_replicas(view, &replicas));
     }
 }
 
-/// An attached volume has one engine; while it migrates it has two. Without one, nothing tells of its copies.
+/// An attached volume has one engine, or two while it migrates. Without an engine, the state of its replicas is
+/// unknown.
 fn engine_count(view: &VolumeState<'_, '_>) -> Option<Problem> {
     let (engines, complete) = view.engines()?;
     let evidence = |value: String| view.evidence("engines", value, "1");
@@ -43,7 +44,7 @@ fn engine_count(view: &VolumeState<'_, '_>) -> Option<Problem> {
         [engine] if engine.metadata.deletion_timestamp.is_none() => None,
         [] if !complete => None,
         [] | [_] => {
-            let what = "is attached and has no engine: what its copies do cannot be told";
+            let what = "is attached but has no engine, so the state of its replicas is unknown";
             let evidence = vec![evidence("0".to_owned())];
             Some(view.problem(Status::Unknown, Reason::LonghornVolumeRobustnessUnknown, what, evidence))
         }
@@ -54,7 +55,7 @@ fn engine_count(view: &VolumeState<'_, '_>) -> Option<Problem> {
     }
 }
 
-/// Restore, expansion and the engine's own state.
+/// Checks the engine's state and any restore or expansion.
 fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
     let mut found = Vec::new();
     let name = engine.metadata.full_name();
@@ -67,7 +68,7 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
         "" => found.push(unknown("status.currentState", "has an engine that has not reported yet")),
         state => {
             let evidence = view.evidence("engine status.currentState", state, "running");
-            let what = format!("is attached, but its engine is {state}");
+            let what = format!("is attached, but its engine is in state {state}");
             found.push(view.block(Reason::LonghornVolumeRobustnessUnknown, &what, evidence));
         }
     }
@@ -87,14 +88,16 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
             found.push(view.block(Reason::LonghornVolumeExpanding, &what, evidence));
         }
         (Some(false), Some(_)) => {}
-        (None, _) => found.push(unknown("status.isExpanding", "has an engine that does not say whether it expands")),
-        (_, None) => found.push(unknown("status.currentSize", "has an engine that does not tell its size")),
+        (None, _) => {
+            found.push(unknown("status.isExpanding", "has an engine that does not report whether it is expanding"))
+        }
+        (_, None) => found.push(unknown("status.currentSize", "has an engine that does not report its size")),
     }
     found
 }
 
-/// Copies that are being filled: mode WO, or known to the engine by address and not by mode (Longhorn's own count),
-/// or placed and not used yet, or about to be moved. At handover the target's own do not matter.
+/// Reports replicas that are being rebuilt: in mode WO, known to the engine by address but without a mode (Longhorn's
+/// own definition), scheduled but not yet used, or about to be evicted. Handover ignores replicas on the target.
 fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<Problem> {
     let at_handover = view.moment() == Moment::Handover;
     let is_ignored =
@@ -132,7 +135,7 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
         let name = state.object.metadata.name.as_str();
         if state.is_unused() && !state.object.node.is_empty() && !seen.contains(&name) {
             let what =
-                format!("has a replica that is yet to be filled: {}", format_locations(view, std::iter::once(state)));
+                format!("has a replica that is not rebuilt yet: {}", format_locations(view, std::iter::once(state)));
             let evidence = view.evidence(format!("{name} healthyAt"), "not set", "a time");
             found.push(view.block(Reason::LonghornVolumeRebuilding, &what, evidence));
         } else if state.object.eviction_requested {
@@ -142,9 +145,9 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
     found
 }
 
-/// A copy whose eviction is asked for: a rebuild is about to begin.
+/// Reports a replica whose eviction was requested, which is about to start a rebuild.
 pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> Problem {
-    let what = format!("has a replica that is to be moved away: {}", format_locations(view, std::iter::once(state)));
+    let what = format!("has a replica that is marked for eviction: {}", format_locations(view, std::iter::once(state)));
     let evidence = view.evidence(format!("{} evictionRequested", state.object.metadata.name), "true", "false");
     view.block(Reason::LonghornVolumeRebuilding, &what, evidence)
 }
@@ -152,8 +155,7 @@ pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<
 fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen_as: &str) -> Problem {
     let address = engine.replica_addresses.get(name).map_or(name, String::as_str);
     let progress = engine.rebuilds.iter().find(|rebuild| rebuild.is_rebuilding && rebuild.address == address);
-    let at =
-        progress.and_then(|rebuild| rebuild.progress).map(|percent| format!(" at {percent} %")).unwrap_or_default();
+    let at = progress.and_then(|rebuild| rebuild.progress).map(|percent| format!(" at {percent}%")).unwrap_or_default();
     let mut what = format!("is rebuilding replica {}{at}", view.short_name(name));
     if let Some(disabled) = rebuild_disabled(view) {
         what = format!("{what}; {disabled}");
@@ -165,13 +167,13 @@ fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen
 }
 
 fn unknown_mode(view: &VolumeState<'_, '_>, name: &str, mode: &str) -> Problem {
-    let what = format!("has replica {} in mode `{mode}`, which this version does not know", view.short_name(name));
+    let what = format!("has replica {} in unknown mode `{mode}`", view.short_name(name));
     let evidence = vec![view.evidence(format!("replicaModeMap of {name}"), mode, "RW")];
     view.problem(Status::Unknown, Reason::ObservationMalformed, &what, evidence)
 }
 
-/// What Longhorn itself says of it. At handover a degraded volume is fine where the target's own copy is what it
-/// lacks; the others are counted anyway. Robustness of a disaster-recovery volume tells nothing.
+/// Checks the robustness that Longhorn reports. At handover, a volume may be degraded by its replica on the target,
+/// because the other replicas are counted separately. Robustness is meaningless for a disaster recovery volume.
 fn robustness(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>, rebuilds: bool) -> Option<Problem> {
     let volume = view.volume;
     if volume.standby {
@@ -179,7 +181,7 @@ fn robustness(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>,
     }
     let evidence = view.evidence("status.robustness", &volume.robustness, "healthy");
     match volume.robustness.as_str() {
-        "faulted" => Some(view.block(Reason::LonghornVolumeFaulted, "is faulted: it has no usable copy", evidence)),
+        "faulted" => Some(view.block(Reason::LonghornVolumeFaulted, "is faulted: it has no usable replica", evidence)),
         "unknown" => {
             let what = "is attached, and its robustness is unknown";
             Some(view.block(Reason::LonghornVolumeRobustnessUnknown, what, evidence))
@@ -201,10 +203,10 @@ fn robustness(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>,
 fn healthy_count_suffix(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>) -> String {
     let Some(replicas) = replicas else { return String::new() };
     let healthy = replicas.iter().filter(|state| state.healthy).count();
-    format!(" ({healthy} of {} copies healthy)", view.volume.number_of_replicas)
+    format!(" ({healthy} of {} healthy)", crate::text::count(view.volume.number_of_replicas, "replica"))
 }
 
-/// Why a degraded volume is not being rebuilt, so that nobody waits for what never comes.
+/// Explains why a degraded volume is not rebuilding, so the user knows whether waiting helps.
 fn degraded_cause(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>) -> String {
     let mut because = Vec::new();
     because.extend(rebuild_disabled(view));
@@ -212,12 +214,12 @@ fn degraded_cause(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_
     if let Some(scheduled) = scheduled {
         let message = scheduled.message.trim_end_matches('.');
         let message = if message.is_empty() { String::new() } else { format!(": {message}") };
-        because.push(format!("a replica cannot be placed ({}{message})", scheduled.reason));
+        because.push(format!("a replica cannot be scheduled ({}{message})", scheduled.reason));
     }
     let reusable = replicas.into_iter().flatten().find(|state| is_reusable(state.object));
     because.extend(reusable.map(|state| replenishment(view, state)));
     if because.is_empty() {
-        because.push("no rebuild is at work".to_owned());
+        because.push("no rebuild is in progress".to_owned());
     }
     because.join("; ")
 }
@@ -226,37 +228,38 @@ const fn is_reusable(replica: &Replica) -> bool {
     replica.failed_at.is_some() && !replica.node.is_empty() && !replica.disk.is_empty() && !replica.eviction_requested
 }
 
-/// While a failed replica could be used again, Longhorn makes no new one for `replica-replenishment-wait-interval`
-/// seconds from `lastDegradedAt`, plus one. Data engine v2 does not wait.
+/// While a failed replica is reusable, Longhorn creates no replacement until `replica-replenishment-wait-interval` plus
+/// one second after `lastDegradedAt`. Data engine v2 does not wait.
 fn replenishment(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> String {
     let (node, volume) = (&state.object.node, view.volume);
-    let waits = format!("it waits for {} on {node} to come back", view.short_name(&state.object.metadata.name));
+    let waits =
+        format!("Longhorn is waiting for {} on {node} to recover", view.short_name(&state.object.metadata.name));
     if volume.data_engine == "v2" {
         return waits;
     }
     match wait_ends(view) {
-        Err(why) => format!("{waits}, until when cannot be told ({why})"),
-        Ok(Some(until)) if until > view.cluster.input.now => format!("{waits}, replenishment until {until}"),
-        Ok(Some(until)) => format!("{waits}, replenishment was due at {until}"),
+        Err(why) => format!("{waits}; the end of the wait is unknown ({why})"),
+        Ok(Some(until)) if until > view.cluster.input.now => format!("{waits}; it will be replaced at {until}"),
+        Ok(Some(until)) => format!("{waits}; its replacement was due at {until}"),
         Ok(None) => waits,
     }
 }
 
-/// When the wait of a degraded volume ends; none where it is no date.
+/// When the replenishment wait of a degraded volume ends. `None` if the time is out of range.
 fn wait_ends(view: &VolumeState<'_, '_>) -> Result<Option<Timestamp>, String> {
     let interval = view.cluster.settings.number("replica-replenishment-wait-interval", "v1", 600)?;
     let degraded_at = view.volume.last_degraded_at.ok_or_else(|| "no lastDegradedAt".to_owned())?;
     Ok(degraded_at.checked_add(jiff::SignedDuration::from_secs(interval.saturating_add(1))).ok())
 }
 
-/// Until when a degraded volume waits for a failed replica to come back; none where it waits for none.
+/// When a degraded volume stops waiting for a failed replica. `None` if it is not waiting for one.
 pub(super) fn replenishment_end(view: &VolumeState<'_, '_>) -> Option<Timestamp> {
     let replicas = view.replica_states()?;
     let waits = view.volume.data_engine != "v2" && replicas.iter().any(|state| is_reusable(state.object));
     if waits && rebuild_disabled(view).is_none() { wait_ends(view).ok().flatten() } else { None }
 }
 
-/// The way out of a volume that lacks a copy.
+/// The remediation for a volume that is missing a replica.
 fn remediation_for(view: &VolumeState<'_, '_>, reason: Reason) -> Remediation {
     if rebuild_disabled(view).is_some() {
         let needs = "concurrent-replica-rebuild-per-node-limit above 0".to_owned();
@@ -269,16 +272,17 @@ fn remediation_for(view: &VolumeState<'_, '_>, reason: Reason) -> Remediation {
 fn rebuild_disabled(view: &VolumeState<'_, '_>) -> Option<String> {
     let name = "concurrent-replica-rebuild-per-node-limit";
     let limit = view.cluster.settings.number(name, &view.volume.data_engine, 5);
-    (limit == Ok(0)).then(|| format!("rebuilding is disabled ({name} = 0), so it never heals by itself"))
+    (limit == Ok(0)).then(|| format!("rebuilding is disabled ({name} = 0), so the volume cannot recover by itself"))
 }
 
-/// d) The data would go offline with the target. At settle the target has come back, and this is no longer asked.
+/// Reports a volume whose data would go offline with the target. This does not apply at settle.
 fn last_on_target(view: &VolumeState<'_, '_>, nodes: &NodeIndex<'_>, replicas: &[ReplicaState<'_>]) -> Option<Problem> {
     let at_handover = view.moment() == Moment::Handover;
     if view.moment() == Moment::Settle {
         return None;
     }
-    // At handover a drain has stopped the target's own copies: they count although they are not healthy any more.
+    // At handover, the drain has stopped the replicas on the target. They still count although they are no longer
+    // healthy.
     let here: Vec<&ReplicaState<'_>> = replicas
         .iter()
         .filter(|state| state.on_target && (state.healthy || (at_handover && !state.is_unused())))
@@ -287,10 +291,10 @@ fn last_on_target(view: &VolumeState<'_, '_>, nodes: &NodeIndex<'_>, replicas: &
     let first = here.first()?;
     let target = view.target();
     let replica = view.short_name(&first.object.metadata.name);
-    let evidence = view.evidence(format!("healthy copies outside {target}"), others.len().to_string(), ">= 1");
+    let evidence = view.evidence(format!("healthy replicas outside {target}"), others.len().to_string(), ">= 1");
     if others.is_empty() {
         let at = if view.volume.current_node.is_empty() { "a node" } else { &view.volume.current_node };
-        let what = format!("is attached to {at}, and its only healthy copy is {replica} on {target}");
+        let what = format!("is attached to {at}, and its only healthy replica is {replica} on {target}");
         return Some(view.block(Reason::LonghornLastReplicaOnTarget, &what, evidence));
     }
     let will_drain = view.moment() == Moment::Start && view.cluster.input.strategy == Strategy::Drain;
@@ -302,8 +306,8 @@ fn last_on_target(view: &VolumeState<'_, '_>, nodes: &NodeIndex<'_>, replicas: &
     })
 }
 
-/// Longhorn lets a node be drained only if each replica on it has another healthy one on a schedulable node
-/// (longhorn#5910), unless its policy says otherwise.
+/// Longhorn allows a drain only if each replica on the node has a healthy peer on a schedulable node (longhorn#5910),
+/// unless its drain policy differs.
 pub(super) fn check_drain_policy(
     view: &VolumeState<'_, '_>,
     reason: Reason,
@@ -312,35 +316,35 @@ pub(super) fn check_drain_policy(
 ) -> Option<Problem> {
     let target = view.target();
     let place = if others.is_empty() {
-        format!("its only healthy copy is on {target}")
+        format!("its only healthy replica is on {target}")
     } else {
-        format!("its other healthy copies are on cordoned nodes ({})", format_locations(view, others.iter().copied()))
+        format!("its other healthy replicas are on cordoned nodes ({})", format_locations(view, others.iter().copied()))
     };
     match view.cluster.settings.drain_policy() {
         Ok((policy, policy_name)) if refuses(policy) => {
-            let what = format!("would hold the drain of {target}: {place}, and node-drain-policy is {policy_name}");
+            let what = format!("would block the drain of {target}: {place}, and node-drain-policy is {policy_name}");
             let evidence = vec![
-                view.evidence(format!("healthy copies outside {target} on schedulable nodes"), "0", ">= 1"),
+                view.evidence(format!("healthy replicas outside {target} on schedulable nodes"), "0", ">= 1"),
                 Evidence::new("Setting node-drain-policy", "value", policy_name, "allow-if-replica-is-stopped"),
             ];
             Some(view.problem(Status::Block, reason, &what, evidence))
         }
         Ok(_) => None,
         Err(why) => {
-            let what = format!("may hold the drain of {target}: {place}; {why}");
+            let what = format!("may block the drain of {target}: {place}; {why}");
             let evidence = vec![Evidence::new("Setting node-drain-policy", "value", why, "a known policy")];
             Some(view.problem(Status::Unknown, reason, &what, evidence))
         }
     }
 }
 
-/// Fewer healthy copies than wanted, whatever robustness says: it lags, and knows nothing of a node's readiness.
+/// Reports too few healthy replicas. Robustness is not enough, because it lags and ignores node readiness.
 fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Option<Problem> {
     let wanted = usize::try_from(view.volume.number_of_replicas).unwrap_or(usize::MAX);
     let at_handover = view.moment() == Moment::Handover;
     let healthy = replicas.iter().filter(|state| state.healthy && !(at_handover && state.on_target)).count();
     let here = if at_handover { replicas.iter().filter(|state| state.on_target).count() } else { 0 };
-    // A failed copy elsewhere may be a leftover, but only where all wanted ones are whole without it.
+    // A failed replica on another node is a harmless leftover only if enough healthy replicas exist without it.
     let bad: Vec<&ReplicaState<'_>> = replicas
         .iter()
         .filter(|state| !(at_handover && state.on_target))
@@ -357,7 +361,8 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
         format!(", not healthy: {}", format_locations(view, bad.into_iter()))
     };
     let wanted = if at_handover { least } else { wanted };
-    let what = format!("has {healthy} of {wanted} healthy copies{outside}{names}");
+    let expected = crate::text::count(wanted, "replica");
+    let what = format!("has {healthy} of {expected} healthy{outside}{names}");
     let evidence = view.evidence(format!("healthy copies{outside}"), healthy.to_string(), &wanted.to_string());
     let block = view.block(Reason::LonghornVolumeDegraded, &what, evidence);
     Some(Problem { since: view.volume.last_degraded_at.filter(|_| view.volume.robustness == "degraded"), ..block })

@@ -1,4 +1,4 @@
-//! A detached volume: always "unknown" to Longhorn; only its replicas tell the truth.
+//! Checks a detached volume. Longhorn always reports its robustness as "unknown", so the replicas are checked directly.
 
 use super::super::support::longhorn_settings::DrainPolicy;
 use super::attached::{check_drain_policy, pending_eviction};
@@ -11,12 +11,13 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let volume = view.volume;
     let robustness = view.evidence("status.robustness", &volume.robustness, "unknown (detached)");
     if volume.robustness == "faulted" {
-        let what = "is faulted: it has no usable copy";
+        let what = "is faulted: it has no usable replica";
         problems.push(view.block(Reason::LonghornVolumeFaulted, what, robustness));
     }
     let (Some(replicas), Some(nodes)) = (view.replica_states(), view.cluster.nodes.as_ref()) else { return };
     problems.extend(on_deleted_nodes(view, nodes, &replicas, Reason::LonghornDetachedIncomplete));
-    // On detach Longhorn marks what was still rebuilding as failed, so that neither time set means never used.
+    // On detach, Longhorn marks rebuilding replicas as failed. A replica with neither timestamp was therefore never
+    // used.
     let never_used = volume.last_degraded_at.is_none()
         && replicas.iter().all(|state| state.is_unused() && !state.object.was_used)
         && !replicas.is_empty();
@@ -27,8 +28,8 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let healthy: Vec<&ReplicaState<'_>> = replicas.iter().filter(|state| state.healthy).collect();
     if healthy.is_empty() {
         let bad = format_locations(view, replicas.iter());
-        let bad = if bad.is_empty() { "it has no replica at all".to_owned() } else { format!("not healthy: {bad}") };
-        let what = format!("is detached and has no healthy copy on a Ready node ({bad})");
+        let bad = if bad.is_empty() { "it has no replicas".to_owned() } else { format!("not healthy: {bad}") };
+        let what = format!("is detached and has no healthy replica on a Ready node ({bad})");
         let evidence = view.evidence("healthy copies", "0", &volume.number_of_replicas.to_string());
         problems.push(view.block(Reason::LonghornVolumeFaulted, &what, evidence));
         return;
@@ -51,26 +52,27 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     }
 }
 
-/// Longhorn attaches a volume by itself to move a replica away. At handover the target's own do not matter.
+/// Longhorn attaches a volume by itself to evict a replica. Handover ignores replicas on the target.
 fn evicted(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Option<Problem> {
     let at_handover = view.moment() == Moment::Handover;
     let state = replicas.iter().find(|state| state.object.eviction_requested && !(at_handover && state.on_target))?;
     Some(pending_eviction(view, state))
 }
 
-/// e) It cannot rebuild while it is detached. A warning, unless the only copy would go with the target.
+/// A detached volume cannot rebuild. This warns, or blocks if all healthy replicas are on the target.
 fn incomplete(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>], only_here: bool) -> Problem {
     let wanted = view.volume.number_of_replicas;
     let count = healthy.len();
     let (status, more) =
         if only_here { (Status::Block, format!(", all on {}", view.target())) } else { (Status::Warn, String::new()) };
-    let what = format!("is detached with {count} of {wanted} healthy copies{more}: it cannot rebuild until attached");
+    let expected = crate::text::count(wanted, "replica");
+    let what = format!("is detached with {count} of {expected} healthy{more}: it cannot rebuild until attached");
     let evidence = view.evidence("healthy copies", count.to_string(), &wanted.to_string());
     view.problem(status, Reason::LonghornDetachedIncomplete, &what, vec![evidence])
 }
 
-/// d) The data comes back with the node, so that this is a policy; but Longhorn may refuse the drain over it
-/// (ionfury/homelab#1648: eight minutes of retries, for ever).
+/// The data returns with the node, so `single_replica` decides the result. Longhorn may still block the drain
+/// indefinitely (ionfury/homelab#1648).
 fn only_on_target(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>]) -> Option<Problem> {
     let input = view.cluster.input;
     if view.moment() == Moment::Start && input.strategy == Strategy::Drain {
@@ -79,17 +81,17 @@ fn only_on_target(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>]) -> 
             return refused;
         }
     }
-    // A power-off may last: what it takes offline is not simply back with the node.
+    // A power-off can last long, so the data may stay offline.
     let status = match input.settings.longhorn.single_replica {
         SingleReplica::Allow => return None,
         SingleReplica::Warn if input.scope.name != "power-off" => Status::Warn,
         SingleReplica::Warn | SingleReplica::Block => Status::Block,
     };
     let what = format!(
-        "is detached, and its only healthy copy goes with the node: {}",
+        "is detached, and its only healthy replica goes offline with the node: {}",
         format_locations(view, healthy.iter().copied())
     );
-    let evidence = view.evidence(format!("healthy copies outside {}", view.target()), "0", ">= 1");
+    let evidence = view.evidence(format!("healthy replicas outside {}", view.target()), "0", ">= 1");
     Some(view.problem(status, Reason::LonghornDetachedReplicaOnTarget, &what, vec![evidence]))
 }
 

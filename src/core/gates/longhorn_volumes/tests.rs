@@ -1,5 +1,5 @@
-//! The tables of gate `longhorn-volumes`: each row bends a healthy cluster of three nodes and three volumes in one
-//! place. Rows named `B..` are bugs that people met.
+//! Tests for gate `longhorn-volumes`. Each row makes one change to a healthy cluster with three nodes and three
+//! volumes.
 
 mod corruption;
 mod rows;
@@ -15,7 +15,7 @@ use super::GATE;
 use crate::api::{Moment, Reason, Status};
 use crate::config::Scope;
 
-/// A cluster as documents, so that a row can bend any field.
+/// A cluster as JSON documents, so that a row can mutate any field.
 pub(super) struct World {
     case: Case,
     docs: LonghornDocuments,
@@ -70,7 +70,7 @@ impl World {
         &mut Self::find(&mut self.docs.engines, &format!("{volume}-e-0"))["status"]
     }
 
-    /// A volume's replica on a node failed this long ago; the volume is degraded since then if it is attached.
+    /// Fails the volume's replica on a node this many seconds ago. An attached volume becomes degraded at that time.
     fn fail(&mut self, volume: &str, node: &str, seconds: i64) {
         self.replica(volume, node)["failedAt"] = json!(ago(seconds));
         if self.status(volume)["state"] == "attached" {
@@ -83,7 +83,7 @@ impl World {
         }
     }
 
-    /// A volume's replica on a node is being filled.
+    /// Starts rebuilding the volume's replica on a node.
     fn rebuild(&mut self, volume: &str, node: &str, percent: i64) {
         self.status(volume)["robustness"] = json!("degraded");
         self.status(volume)["lastDegradedAt"] = json!(ago(900));
@@ -116,11 +116,11 @@ impl World {
     }
 }
 
-/// One row: name, what is bent, and the answer.
+/// The name, the mutation and the expected finding.
 pub(super) type Row = (&'static str, fn(&mut World), Status, Reason, &'static str);
 
-/// The answer for a healthy cluster.
-pub(super) const PASS_MESSAGE: &str = "all 3 Longhorn volumes are whole (2 attached)";
+/// The message for a healthy cluster.
+pub(super) const PASS_MESSAGE: &str = "3 Longhorn volumes healthy (2 attached)";
 
 #[test]
 fn remediation_says_whether_and_when_a_volume_recovers() {
@@ -137,7 +137,7 @@ fn remediation_says_whether_and_when_a_volume_recovers() {
         ),
     ];
     for (mutate, wanted) in rows {
-        let text = World::mutated(mutate).case().evaluate(&GATE).outlook.expect("an outlook").to_string();
+        let text = World::mutated(mutate).case().evaluate(&GATE).outlook.expect("a remediation").to_string();
         assert!(text.ends_with(wanted), "{text}");
     }
 }
@@ -174,7 +174,7 @@ fn shortens_generated_names_when_the_claim_is_known() {
     world.docs.attach(name, "worker1", &["worker2"]);
     world.status(name)["kubernetesStatus"]["pvcName"] = json!("jellyfin");
     let finding = world.case().evaluate(&GATE);
-    let wanted = "volume pvc-4f1c.. (media/jellyfin) is attached to worker1, and its only healthy copy is r-worker2";
+    let wanted = "volume pvc-4f1c.. (media/jellyfin) is attached to worker1, and its only healthy replica is r-worker2";
     assert!(finding.message.starts_with(wanted), "{}", finding.message);
     assert_eq!(finding.evidence[0].object, format!("Volume longhorn-system/{name}"));
 }
@@ -195,7 +195,7 @@ fn preexisting_problem_warns_at_settle_unless_worse() {
     };
     let same = settle(|w| w.fail("pvc-a", "worker3", 900));
     assert_eq!((same.status, same.reason), (Status::Warn, Reason::LonghornVolumeDegraded), "{}", same.message);
-    assert!(same.message.ends_with("(as at the start)"), "{}", same.message);
+    assert!(same.message.ends_with("(already failing before the run)"), "{}", same.message);
     let faulted = settle(|w| w.status("pvc-a")["robustness"] = json!("faulted"));
     assert_eq!((faulted.status, faulted.reason), (Status::Block, Reason::LonghornVolumeFaulted));
     let another = settle(|w| w.fail("pvc-b", "worker3", 900));
@@ -228,7 +228,7 @@ fn parses_per_engine_settings_and_rejects_invalid_ones() {
     }
 }
 
-/// Quadratic look-ups would make this take minutes.
+/// Quadratic lookups would make this take minutes.
 #[test]
 fn scales_to_five_thousand_volumes() {
     let mut world = World::new();
@@ -239,5 +239,5 @@ fn scales_to_five_thousand_volumes() {
         world.docs.attach(&format!("pvc-{number}"), "worker1", &NODES);
     }
     let finding = world.case().evaluate(&GATE);
-    assert_eq!(finding.message, "all 5000 Longhorn volumes are whole (5000 attached)");
+    assert_eq!(finding.message, "5000 Longhorn volumes healthy (5000 attached)");
 }

@@ -1,4 +1,4 @@
-//! One volume with its replicas and engine, and the words for it.
+//! A volume joined with its replicas and engine, and helpers that format findings about it.
 
 use std::collections::BTreeMap;
 
@@ -11,28 +11,28 @@ use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
 use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{Engine, Replica, Volume};
 
-/// One thing that is wrong with a volume.
+/// A problem with one volume.
 #[derive(Debug)]
 pub(super) struct Problem {
-    /// How bad.
+    /// Severity.
     pub status: Status,
-    /// Which.
+    /// Reason code.
     pub reason: Reason,
-    /// The sentence.
+    /// Message for the user.
     pub message: String,
-    /// Since when, where Longhorn tells.
+    /// When the problem started, if Longhorn reports it.
     pub since: Option<Timestamp>,
-    /// What it was seen on; the first is also what the baseline of a run is compared by.
+    /// Supporting evidence. The first entry is compared with the baseline of the run.
     pub evidence: Vec<Evidence>,
-    /// What would end it.
+    /// How the problem resolves.
     pub outlook: Remediation,
 }
 
-/// What is known of Longhorn, by volume: 5,000 volumes must not look at 15,000 replicas each.
+/// Longhorn objects indexed by volume, so that 5,000 volumes do not each scan 15,000 replicas.
 pub(super) struct LonghornIndex<'a> {
-    /// What the gate is given.
+    /// The gate input.
     pub input: &'a GateInput<'a>,
-    /// The nodes; none if they could not be read.
+    /// The nodes, or `None` if they could not be read.
     pub nodes: Option<NodeIndex<'a>>,
     /// Longhorn's settings.
     pub settings: LonghornSettings<'a>,
@@ -68,7 +68,7 @@ impl<'a> LonghornIndex<'a> {
         replicas: Option<List<'a, Replica>>,
         engines: Option<List<'a, Engine>>,
     ) -> Self {
-        // Only to say since when: a judgement on attachments is another gate's.
+        // Attachments only supply timestamps here. Another gate evaluates them.
         let attachments = input.facts.volume_attachments.good();
         Self {
             input,
@@ -81,27 +81,27 @@ impl<'a> LonghornIndex<'a> {
     }
 }
 
-/// A copy of a volume's data, that is a replica that is not being deleted.
+/// The state of a replica that is not being deleted.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReplicaState<'a> {
-    /// The replica.
+    /// The Replica object.
     pub object: &'a Replica,
-    /// It has all data and can be read from.
+    /// Whether the replica has all data and is readable.
     pub healthy: bool,
-    /// It is on the node to be maintained.
+    /// Whether the replica is on the target node.
     pub on_target: bool,
 }
 
 impl ReplicaState<'_> {
-    /// It never held data: made, perhaps placed, not used so far.
+    /// Whether the replica has never held data. It may already be scheduled.
     pub const fn is_unused(&self) -> bool {
         self.object.healthy_at.is_none() && self.object.failed_at.is_none()
     }
 }
 
-/// One volume, seen with its replicas and engine.
+/// One volume with access to its replicas and engine.
 pub(super) struct VolumeState<'a, 'c> {
-    /// All that is known.
+    /// All indexed Longhorn objects.
     pub cluster: &'c LonghornIndex<'a>,
     /// The volume.
     pub volume: &'a Volume,
@@ -120,12 +120,12 @@ impl<'a, 'c> VolumeState<'a, 'c> {
         self.cluster.input.target
     }
 
-    /// The engines, and whether these are all; none if they could not be read.
+    /// The volume's engines and whether the list is complete. `None` if engines could not be read.
     pub fn engines(&self) -> Option<(&[&'a Engine], bool)> {
         self.cluster.engines.as_ref().map(|index| (index.of(&self.volume.metadata.name), index.complete))
     }
 
-    /// The engine, where there is exactly one.
+    /// The engine, if there is exactly one.
     pub fn engine(&self) -> Option<&'a Engine> {
         match self.engines()?.0 {
             [engine] => Some(engine),
@@ -133,9 +133,9 @@ impl<'a, 'c> VolumeState<'a, 'c> {
         }
     }
 
-    /// The copies; none unless replicas and nodes are known completely, since what follows from a missing copy
-    /// must not follow from one that could not be read. Where the engine of an attached volume is not known, its
-    /// modes are taken for the best, so that a block is sound all the same.
+    /// The state of each replica. Returns `None` unless all replicas and their nodes are known, so that an unreadable
+    /// replica is never treated as missing. If the engine of an attached volume is unknown, all modes are assumed to be
+    /// `RW`, so any resulting block is still valid.
     pub fn replica_states(&self) -> Option<Vec<ReplicaState<'a>>> {
         let nodes = self.cluster.nodes.as_ref()?;
         let index = self.cluster.replicas.as_ref().filter(|index| index.complete)?;
@@ -154,12 +154,13 @@ impl<'a, 'c> VolumeState<'a, 'c> {
         Some(states.collect())
     }
 
-    /// When its attachment was made or asked to go, for how long a transition has lasted.
+    /// The volume's VolumeAttachment. Its timestamps show how long a transition has lasted.
     pub fn attachment(&self) -> Option<&'a VolumeAttachment> {
         self.cluster.attachments.get(self.volume.persistent_volume.as_str()).copied()
     }
 
-    /// `pvc-4f1c.. (media/jellyfin)`: generated names are cut where the claim tells more; evidence has them in full.
+    /// A display name such as `pvc-4f1c.. (media/jellyfin)`. A generated name is shortened if the volume has a claim.
+    /// Evidence uses the full name.
     pub fn label(&self) -> String {
         let name = &self.volume.metadata.name;
         match &self.volume.claim {
@@ -171,29 +172,29 @@ impl<'a, 'c> VolumeState<'a, 'c> {
         }
     }
 
-    /// `r-9b2d11aa`: a replica's name without its volume's.
+    /// A replica name without the volume prefix, such as `r-9b2d11aa`.
     pub fn short_name<'n>(&self, replica: &'n str) -> &'n str {
         let rest = replica.strip_prefix(self.volume.metadata.name.as_str());
         rest.and_then(|rest| rest.strip_prefix('-')).unwrap_or(replica)
     }
 
-    /// Evidence on the volume.
+    /// Creates evidence about the volume.
     pub fn evidence(&self, field: impl Into<String>, value: impl Into<String>, expected: &str) -> Evidence {
         Evidence::new(format!("Volume {}", self.volume.metadata.full_name()), field, value, expected)
     }
 
-    /// A block with one piece of evidence.
+    /// Creates a blocking problem with one piece of evidence.
     pub fn block(&self, reason: Reason, what: &str, evidence: Evidence) -> Problem {
         self.problem(Status::Block, reason, what, vec![evidence])
     }
 
-    /// Anything; `what` goes on after the volume's name.
+    /// Creates a problem. The message is the volume name followed by `what`.
     pub fn problem(&self, status: Status, reason: Reason, what: &str, evidence: Vec<Evidence>) -> Problem {
         let message = format!("volume {} {what}", self.label());
         let mut outlook = Remediation::of(reason);
         let last = matches!(reason, Reason::LonghornLastReplicaOnTarget | Reason::LonghornDetachedReplicaOnTarget);
         if last && self.volume.number_of_replicas == 1 {
-            // Longhorn builds no copy that nobody asked for.
+            // Longhorn never builds more replicas than the volume requests.
             outlook.heals = SelfResolving::No;
         }
         Problem { status, reason, message, since: None, evidence, outlook }
@@ -203,7 +204,7 @@ impl<'a, 'c> VolumeState<'a, 'c> {
 /// Length of `pvc-` and a UUID.
 const GENERATED_NAME_LEN: usize = 40;
 
-/// `r-1 on node1, r-2 on node2`
+/// Formats replicas as `r-1 on node1, r-2 on node2`.
 pub(super) fn format_locations<'a>(
     view: &VolumeState<'_, '_>,
     states: impl Iterator<Item = &'a ReplicaState<'a>>,

@@ -1,4 +1,4 @@
-//! The verdict on one volume: its state, what is at work on it, and then by whether it is attached.
+//! Evaluates one volume: its state, any operations in progress, and the checks for attached or detached volumes.
 
 use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
@@ -7,12 +7,12 @@ use crate::api::{Moment, Reason, Status};
 use crate::facts::TriState;
 use crate::facts::longhorn::Volume;
 
-/// Adds what is wrong with a volume.
+/// Appends the volume's problems to `problems`.
 pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let volume = view.volume;
     if volume.data_layout == Volume::SHARDED {
         let evidence = view.evidence("spec.dataLayout.type", &volume.data_layout, "replicated");
-        let what = "is erasure-coded (sharded), which this version cannot judge";
+        let what = "is erasure-coded (sharded), which this version of maint does not support";
         problems.push(view.problem(Status::Unknown, Reason::LonghornVolumeRobustnessUnknown, what, vec![evidence]));
         return;
     }
@@ -33,11 +33,11 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
 
 fn unrecognized_value(view: &VolumeState<'_, '_>, field: &str, value: &str) -> Problem {
     let evidence = view.evidence(field, value, "a known word");
-    let what = format!("has {field} `{value}`, which this version does not know");
+    let what = format!("has unrecognized {field} `{value}`");
     view.problem(Status::Unknown, Reason::ObservationMalformed, &what, vec![evidence])
 }
 
-/// States that end by themselves, or stick. How long it has lasted is told by the attachment that asked for it.
+/// A transient state, which may be stuck. The duration comes from the VolumeAttachment or the volume's creation time.
 fn in_transition(view: &VolumeState<'_, '_>) -> Problem {
     let state = view.volume.state.as_str();
     let since = match state {
@@ -50,15 +50,16 @@ fn in_transition(view: &VolumeState<'_, '_>) -> Problem {
         None => format!("is {state}"),
         Some(seconds) => {
             let limit = view.cluster.input.settings.longhorn.transition_stuck_seconds;
-            let stuck = if seconds > limit { format!(", longer than {limit} s: stuck") } else { String::new() };
-            format!("is {state} for {seconds} s{stuck}")
+            let limit_text = crate::text::duration(limit);
+            let stuck = if seconds > limit { format!(" and is stuck (limit {limit_text})") } else { String::new() };
+            format!("has been {state} for {}{stuck}", crate::text::duration(seconds))
         }
     };
     let evidence = view.evidence("status.state", state, "attached or detached");
     Problem { since, ..view.block(Reason::LonghornVolumeInTransition, &what, evidence) }
 }
 
-/// Work that the volume itself tells of, attached or not.
+/// Operations in progress that the Volume object reports, whether or not it is attached.
 fn operations_in_progress(view: &VolumeState<'_, '_>) -> Vec<Problem> {
     let volume = view.volume;
     let mut found = Vec::new();
@@ -68,7 +69,7 @@ fn operations_in_progress(view: &VolumeState<'_, '_>) -> Vec<Problem> {
         found.push(view.block(Reason::LonghornVolumeMigrating, &what, evidence));
     }
     if !volume.switchover_state.is_empty() {
-        let what = format!("is switching its engine over ({})", volume.switchover_state);
+        let what = format!("has an engine switchover in progress ({})", volume.switchover_state);
         let evidence = view.evidence("status.switchoverState", &volume.switchover_state, "empty");
         found.push(view.block(Reason::LonghornVolumeMigrating, &what, evidence));
     }
@@ -76,7 +77,7 @@ fn operations_in_progress(view: &VolumeState<'_, '_>) -> Vec<Problem> {
         let evidence = view.evidence("status.expansionRequired", "true", "false");
         found.push(view.block(Reason::LonghornVolumeExpanding, "is being expanded", evidence));
     }
-    // A disaster-recovery volume is always "to be restored"; only its engine tells whether it is at it now.
+    // A disaster recovery volume always requires a restore. Only its engine shows whether one is running.
     if !volume.standby {
         let condition = volume.condition("Restore").filter(|restore| restore.status != TriState::False);
         if let Some(restore) = condition {
@@ -85,25 +86,29 @@ fn operations_in_progress(view: &VolumeState<'_, '_>) -> Vec<Problem> {
             found.push(view.block(Reason::LonghornVolumeRestoring, &what, evidence));
         } else if volume.restore_required {
             let evidence = view.evidence("status.restoreRequired", "true", "false");
-            found.push(view.block(Reason::LonghornVolumeRestoring, "waits to be restored from a backup", evidence));
+            found.push(view.block(
+                Reason::LonghornVolumeRestoring,
+                "is waiting to be restored from a backup",
+                evidence,
+            ));
         }
     }
     found
 }
 
-/// Data engine v2 does not restart its engine in place, and its reboot bugs reach into 1.12 (longhorn#10970).
+/// Data engine v2 does not restart its engine in place and has reboot bugs as late as 1.12 (longhorn#10970).
 fn data_engine_v2(view: &VolumeState<'_, '_>) -> Option<Problem> {
     let volume = view.volume;
     let target = view.target();
     let uses_target = volume.current_node == target || view.replica_states()?.iter().any(|state| state.on_target);
     (volume.data_engine == "v2" && uses_target).then(|| {
-        let what = format!("uses data engine v2 and is on {target}: rebuilds after reboots have failed there");
+        let what = format!("uses data engine v2 on {target}; v2 rebuilds are known to fail after a reboot");
         let evidence = view.evidence("spec.dataEngine", "v2", "v1, or not on the target");
         view.problem(Status::Warn, Reason::LonghornDataEngineV2OnTarget, &what, vec![evidence])
     })
 }
 
-/// A copy on a node that Kubernetes does not know: it never comes back, and holds drains up (longhorn#10833).
+/// Reports replicas on nodes that no longer exist. They never recover and they block drains (longhorn#10833).
 pub(super) fn on_deleted_nodes(
     view: &VolumeState<'_, '_>,
     nodes: &NodeIndex<'_>,
@@ -113,10 +118,8 @@ pub(super) fn on_deleted_nodes(
     let gone: Vec<&ReplicaState<'_>> =
         states.iter().filter(|state| !state.object.node.is_empty() && nodes.is_gone(&state.object.node)).collect();
     let first = gone.first()?;
-    let what = format!(
-        "has a replica on a node that Kubernetes does not know: {}",
-        format_locations(view, gone.iter().copied())
-    );
+    let what =
+        format!("has a replica on a node that no longer exists: {}", format_locations(view, gone.iter().copied()));
     let name = format!("Replica {}", first.object.metadata.full_name());
     let evidence = vec![
         view.evidence("replicas on gone nodes", gone.len().to_string(), "0"),

@@ -1,4 +1,4 @@
-//! The agents on the nodes at one moment.
+//! Checks the network agents and network taints of each node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,22 +11,22 @@ use crate::gates::support::reading::was_failing;
 use crate::gates::{Draft, GateInput};
 use crate::network::Plugin;
 
-/// How long the agent of the node that came back must have been Ready, in seconds (cilium#29405).
+/// How long the target's agent must be Ready after the node returns, in seconds (cilium#29405).
 const READY_SECONDS: i64 = 30;
 
-/// Taints that wait for a node's network: Cilium's, and the one that goes with condition NetworkUnavailable.
+/// Taints that mark a node's network as not ready: Cilium's, and the one for the NetworkUnavailable condition.
 const TAINTS: [&str; 2] = ["node.cilium.io/agent-not-ready", "node.kubernetes.io/network-unavailable"];
 
-/// The nodes that the moment asks about, and the pods on all of them.
+/// The nodes to check at this moment, and the agent pods of all nodes.
 pub(super) struct AgentChecker<'a> {
     input: &'a GateInput<'a>,
-    /// By name. Of the target also where it is not Ready.
+    /// Keyed by name. The target is included even if it is not Ready.
     checked: BTreeMap<&'a str, &'a Node>,
     pods: &'a [&'a Pod],
     target: Option<&'a Node>,
 }
 
-/// One thing that is wrong on one node.
+/// A problem on one node.
 pub(super) struct Problem<'a> {
     pub(super) node: &'a str,
     status: Status,
@@ -54,7 +54,7 @@ impl<'a> AgentChecker<'a> {
         Self { input, checked, pods, target }
     }
 
-    /// Asks one DaemonSet of agents; what is wrong on single nodes is returned.
+    /// Checks one agent DaemonSet. Adds DaemonSet problems to the draft and returns per-node problems.
     pub(super) fn check_daemon_set(
         &self,
         draft: &mut Draft<'_>,
@@ -79,7 +79,7 @@ impl<'a> AgentChecker<'a> {
                 by_node.entry(node).or_default().push(pod);
             }
         }
-        // Where there is an agent for every node that wants one, a node without one wants none.
+        // If all desired agents exist, a node without one is not selected by the DaemonSet.
         let lacking = usize::try_from(daemon_set.desired).unwrap_or(usize::MAX) > by_node.len();
         let mut problems = Vec::new();
         for name in self.checked.keys().copied() {
@@ -92,7 +92,7 @@ impl<'a> AgentChecker<'a> {
         problems
     }
 
-    /// The agents of one node: one that is Ready, and at verify has been so for a while on the target.
+    /// Checks that the node has a Ready agent. At verify, the target's agent must have been Ready for `READY_SECONDS`.
     fn check_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<Problem<'a>> {
         let ready = |pod: &&Pod| pod.conditions.iter().find(|one| one.kind == "Ready").cloned();
         let block = |reason, message, since, evidence| {
@@ -106,7 +106,7 @@ impl<'a> AgentChecker<'a> {
                 Some(condition) => condition.status.as_str(),
                 None => "missing",
             };
-            let message = format!("the {} agent of node {node} is not Ready ({object})", plugin.name);
+            let message = format!("the {} agent on node {node} is not Ready ({object})", plugin.name);
             let since = condition.and_then(|condition| condition.last_transition);
             let evidence = Evidence::new(object, "status.conditions[Ready]", value, "True");
             return block(Reason::NetworkAgentNotReady, message, since, evidence);
@@ -117,9 +117,9 @@ impl<'a> AgentChecker<'a> {
         let object = format!("Pod {}", pod.metadata.full_name());
         let returned = self.input.run.and_then(|run| run.returned_at);
         let since = ready(pod).and_then(|condition: Condition| condition.last_transition);
-        // What was Ready before the return was another life of it: it counts from the return.
+        // A Ready time before the node returned belongs to the previous boot, so count from the return.
         let Some(since) = since.zip(returned).map(|(since, returned)| since.max(returned)) else {
-            let message = format!("it is not known since when the {} agent of {node} is Ready", plugin.name);
+            let message = format!("cannot determine when the {} agent on {node} became Ready", plugin.name);
             let evidence = Evidence::new(object, "status.conditions[Ready].lastTransitionTime", "missing", "a time");
             let (status, reason) = (Status::Unknown, Reason::ObservationMalformed);
             return Some(Problem { node, status, reason, message, since: None, evidence });
@@ -128,14 +128,18 @@ impl<'a> AgentChecker<'a> {
         if age >= READY_SECONDS {
             return None;
         }
-        let message =
-            format!("the {} agent of node {node} has been Ready for {age} s, wanted {READY_SECONDS} s", plugin.name);
+        let message = format!(
+            "the {} agent on node {node} has been Ready for only {} (minimum {})",
+            plugin.name,
+            crate::text::duration(age),
+            crate::text::duration(READY_SECONDS)
+        );
         let field = "status.conditions[Ready].lastTransitionTime";
-        let evidence = Evidence::new(object, field, since.to_string(), format!(">= {READY_SECONDS} s ago"));
+        let evidence = Evidence::new(object, field, since.to_string(), format!(">= {READY_SECONDS}s ago"));
         block(Reason::NetworkAgentJustReady, message, Some(since), evidence)
     }
 
-    /// Agents that reach the API at the target's own address cannot start anywhere while it is away.
+    /// Warns if agents use the target's address for the API server. No agent can start while the target is down.
     fn warn_if_pinned(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
         let Some(target) = self.target else { return };
         let hosts =
@@ -145,21 +149,23 @@ impl<'a> AgentChecker<'a> {
             return;
         };
         let message = format!(
-            "the {} agents reach the API at {host} alone, which is {}: one that starts while it is away does not come up",
+            "the {} agents reach the API server only at {host} (node {}); no agent can start while that node is \
+             down",
             plugin.name, self.input.target
         );
         let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
-        let evidence = Evidence::new(object, format!("env {API_HOST}"), host, "127.0.0.1, or an address that stays");
+        let evidence =
+            Evidence::new(object, format!("env {API_HOST}"), host, "127.0.0.1 or a highly available address");
         draft.warn(Reason::NetworkAgentPinnedToTarget, message, evidence);
     }
 
-    /// Taints that wait for the network.
+    /// Reports taints that mark a node's network as not ready.
     pub(super) fn taints(&self) -> Vec<Problem<'a>> {
         let mut problems = Vec::new();
         for (&name, &node) in &self.checked {
             for taint in node.taints.iter().filter(|taint| TAINTS.contains(&taint.key.as_str())) {
                 let message = format!("node {name} has taint {}: its network is not ready", taint.key);
-                let evidence = Evidence::new(format!("Node {name}"), "spec.taints", &taint.key, "gone");
+                let evidence = Evidence::new(format!("Node {name}"), "spec.taints", &taint.key, "removed");
                 let (status, reason) = (Status::Block, Reason::NetworkAgentTaint);
                 problems.push(Problem { node: name, status, reason, message, since: None, evidence });
             }
@@ -167,7 +173,7 @@ impl<'a> AgentChecker<'a> {
         problems
     }
 
-    /// Where the settings want it: what the agent gives addresses from is what Kubernetes gave the node.
+    /// Checks that each agent allocates addresses from the pod CIDRs that Kubernetes assigned to its node.
     pub(super) fn pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<Problem<'a>> {
         let of_agents: BTreeMap<&str, &[String]> =
             of_agents.iter().map(|one| (one.metadata.name.as_str(), one.pod_cidrs.as_slice())).collect();
@@ -181,8 +187,7 @@ impl<'a> AgentChecker<'a> {
                 continue;
             }
             let (assigned, used) = (format_cidrs(&assigned), format_cidrs(&used));
-            let message =
-                format!("the agent of node {name} gives addresses of {used}, and the node was given {assigned}");
+            let message = format!("the agent on node {name} uses pod CIDRs {used}, but the Node has {assigned}");
             let evidence = Evidence::new(format!("CiliumNode {name}"), "spec.ipam.podCIDRs", used, assigned);
             let (status, reason) = (Status::Block, Reason::NetworkPodCIDRMismatch);
             problems.push(Problem { node: name, status, reason, message, since: None, evidence });
@@ -190,7 +195,7 @@ impl<'a> AgentChecker<'a> {
         problems
     }
 
-    /// Adds all that is wrong on nodes: how many workers fail, in whatever way, decides what it is worth.
+    /// Adds the per-node problems to the draft. Their severity depends on how many workers fail, for any reason.
     pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<Problem<'_>>) {
         let strict =
             |name: &str| name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_control_plane());
@@ -201,10 +206,11 @@ impl<'a> AgentChecker<'a> {
         for Problem { node, mut status, reason, mut message, since, evidence } in problems {
             if tolerated && !strict(node) {
                 status = Status::Warn;
-                message = format!("{message}; fewer than {limit} workers may fail (max_unavailable)");
+                message =
+                    format!("{message}; tolerated while fewer than {limit} workers are failing (max_unavailable)");
             } else if after && was_failing(self.input, GateId::NetworkAgent, &evidence) {
                 status = Status::Warn;
-                message = format!("{message}; it was so before the run");
+                message = format!("{message}; already the case before the run");
             }
             draft.add(status, reason, message, since, vec![evidence]);
         }
@@ -214,7 +220,7 @@ impl<'a> AgentChecker<'a> {
 fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> Problem<'a> {
     let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
     let message = format!("node {node} has no {} agent ({object})", plugin.name);
-    let evidence = Evidence::new(format!("Node {node}"), format!("pods of {object}"), "none", "one, Ready");
+    let evidence = Evidence::new(format!("Node {node}"), format!("pods of {object}"), "none", "1 Ready pod");
     let reason = Reason::NetworkAgentNotReady;
     Problem { node, status: Status::Block, reason, message, since: None, evidence }
 }
@@ -222,7 +228,7 @@ fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> Problem
 fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
     let generation = daemon_set.metadata.generation;
     let unobserved = generation != Some(daemon_set.observed_generation);
-    // With OnDelete pods of an older template stay until somebody deletes them: that is no rollout.
+    // With OnDelete, outdated pods remain until they are deleted, so they do not indicate a rollout.
     let behind = !daemon_set.on_delete && daemon_set.updated < daemon_set.desired;
     if !unobserved && !behind {
         return;
@@ -232,17 +238,17 @@ fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) 
     let (message, evidence) = if unobserved {
         let observed = daemon_set.observed_generation;
         let expected = generation.map_or_else(|| "a generation".to_owned(), |expected| expected.to_string());
-        let message = format!("a change of the {name} agents is about to be rolled out ({object})");
+        let message = format!("a rollout of the {name} agents is about to start ({object})");
         (message, Evidence::new(object, "status.observedGeneration", observed.to_string(), expected))
     } else {
-        let message = format!("{updated} of {desired} {name} agents are of the present template ({object})");
+        let message = format!("rollout in progress: {updated} of {desired} {name} agents updated ({object})");
         let field = "status.updatedNumberScheduled";
         (message, Evidence::new(object, field, updated.to_string(), desired.to_string()))
     };
     draft.block(Reason::NetworkAgentRollingOut, message, evidence);
 }
 
-/// Where an agent that does without the Service looks for the API (`k8sServiceHost` of Cilium's chart).
+/// The API server address for agents that bypass the `kubernetes` Service (`k8sServiceHost` in Cilium's chart).
 const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
 
 fn format_cidrs(cidrs: &[String]) -> String {

@@ -1,4 +1,4 @@
-//! The table of gate `network-agent`.
+//! Tests for gate `network-agent`.
 
 use jiff::SignedDuration;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use super::GATE;
 use crate::api::{Moment, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Observation};
 
-/// A DaemonSet of agents on every node, rolled out.
+/// A fully rolled out agent DaemonSet for three nodes.
 fn daemon_set(name: &str, label: (&str, &str)) -> Value {
     json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet",
@@ -69,7 +69,7 @@ fn cilium() -> World {
     world
 }
 
-/// The same, and no node but `worker1` is a control-plane node.
+/// Like `cilium`, with `worker1` as the only control-plane node.
 fn with_workers() -> World {
     let mut world = cilium();
     for node in ["worker2", "worker3"] {
@@ -136,29 +136,21 @@ const BLOCK: Status = Status::Block;
 const PASSED: Reason = Reason::Passed;
 
 const HEALTHY: &[Row] = &[
-    ("Cilium", cilium, unchanged, start, PASS, PASSED, "the agents of Cilium are Ready on every node"),
+    ("Cilium", cilium, unchanged, start, PASS, PASSED, "the Cilium agents are Ready on all nodes"),
+    ("Cilium at handover", cilium, unchanged, handover, PASS, PASSED, "the Cilium agents are Ready on all other nodes"),
+    ("Cilium at verify", cilium, unchanged, verify, PASS, PASSED, "the Cilium agent on worker2 is Ready"),
+    ("Cilium at settle", cilium, unchanged, settle, PASS, PASSED, "on all nodes"),
     (
-        "Cilium at handover",
-        cilium,
-        unchanged,
-        handover,
-        PASS,
-        PASSED,
-        "the agents of Cilium are Ready on every other node",
-    ),
-    ("Cilium at verify", cilium, unchanged, verify, PASS, PASSED, "the agent of Cilium on worker2 is Ready"),
-    ("Cilium at settle", cilium, unchanged, settle, PASS, PASSED, "on every node"),
-    (
-        "k3s' own flannel",
+        "flannel embedded in k3s",
         World::healthy,
         unchanged,
         start,
         Status::NotApplicable,
         Reason::NotInstalled,
-        "k3s' own flannel has none",
+        "the flannel embedded in k3s has none",
     ),
     (
-        "RKE2's Canal, which selects otherwise",
+        "RKE2's Canal, with a different selector",
         cilium,
         |w| {
             *w.of(SourceId::DaemonSets) = vec![daemon_set("rke2-canal", ("k8s-app", "canal"))];
@@ -167,10 +159,10 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "the agents of Canal",
+        "the Canal agents",
     ),
     (
-        "Cilium's Envoy, a DaemonSet beside it, restarts",
+        "Cilium's separate Envoy DaemonSet restarts",
         cilium,
         |w| {
             let mut envoy = daemon_set("cilium-envoy", ("k8s-app", "cilium-envoy"));
@@ -180,10 +172,10 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "the agents of Cilium",
+        "the Cilium agents",
     ),
     (
-        "a node that wants no agent (selector of the DaemonSet)",
+        "a node that the DaemonSet does not select",
         cilium,
         |w| {
             without(w, "worker3");
@@ -193,10 +185,10 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
     (
-        "another node is not Ready: told by nodes-ready",
+        "another node is not Ready, which nodes-ready reports",
         cilium,
         |w| {
             not_ready(w, "worker3");
@@ -205,10 +197,10 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
     (
-        "updated by hand (OnDelete), one is of an older template",
+        "OnDelete with one outdated pod",
         cilium,
         |w| {
             set(w)["spec"]["updateStrategy"]["type"] = json!("OnDelete");
@@ -217,7 +209,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
     (
         "a finished pod of an earlier boot beside the Ready one",
@@ -231,16 +223,16 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
     (
-        "the target's agent is not there at handover",
+        "the target's agent is not Ready at handover",
         cilium,
         |w| not_ready(w, "worker2"),
         handover,
         PASS,
         PASSED,
-        "on every other node",
+        "on all other nodes",
     ),
     (
         "verify of a worker: another node's agent is not Ready",
@@ -251,17 +243,17 @@ const HEALTHY: &[Row] = &[
         PASSED,
         "on worker2 is Ready",
     ),
-    ("B62: Ready for exactly 30 s", cilium, |w| ready_for(w, "worker2", 30), verify, PASS, PASSED, "is Ready"),
+    ("Ready for exactly 30s", cilium, |w| ready_for(w, "worker2", 30), verify, PASS, PASSED, "is Ready"),
     (
-        "cluster-pool: other pod CIDRs than the Node's are right",
+        "cluster-pool mode allows different pod CIDRs",
         cilium,
         |w| w.named(SourceId::CiliumNodes, "worker2")["spec"]["ipam"]["podCIDRs"] = json!(["10.0.7.0/24"]),
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
-    ("IPAM mode kubernetes", cilium, unchanged, require_matching_cidrs, PASS, PASSED, "on every node"),
+    ("IPAM mode kubernetes", cilium, unchanged, require_matching_cidrs, PASS, PASSED, "on all nodes"),
     (
         "dual stack, in another order",
         cilium,
@@ -273,10 +265,10 @@ const HEALTHY: &[Row] = &[
         require_matching_cidrs,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
     (
-        "a taint of somebody else",
+        "an unrelated taint",
         cilium,
         |w| {
             w.named(SourceId::Nodes, "worker1")["spec"]["taints"] =
@@ -285,7 +277,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
     (
         "one of two workers may fail",
@@ -294,46 +286,46 @@ const HEALTHY: &[Row] = &[
         max_unavailable_two,
         WARN,
         Reason::NetworkAgentNotReady,
-        "fewer than 2 workers may fail (max_unavailable)",
+        "fewer than 2 workers are failing (max_unavailable)",
     ),
     (
-        "B65: agents reach the API at the target's address",
+        "agents use the target's address for the API server",
         cilium,
         |w| set(w)["spec"]["template"]["spec"]["containers"][0]["env"][0]["value"] = json!("10.0.0.2"),
         start,
         WARN,
         Reason::NetworkAgentPinnedToTarget,
-        "the Cilium agents reach the API at 10.0.0.2 alone, which is worker2",
+        "the Cilium agents reach the API server only at 10.0.0.2 (node worker2)",
     ),
     (
-        "B65: at another server's",
+        "agents use another node's address for the API server",
         cilium,
         |w| set(w)["spec"]["template"]["spec"]["containers"][0]["env"][0]["value"] = json!("10.0.0.1"),
         start,
         PASS,
         PASSED,
-        "on every node",
+        "on all nodes",
     ),
 ];
 
 const UNHEALTHY: &[Row] = &[
     (
-        "B47: the agents are being rolled out",
+        "a rollout is in progress",
         cilium,
         |w| set(w)["status"]["updatedNumberScheduled"] = json!(1),
         start,
         BLOCK,
         Reason::NetworkAgentRollingOut,
-        "1 of 3 Cilium agents are of the present template (DaemonSet kube-system/cilium)",
+        "1 of 3 Cilium agents updated (DaemonSet kube-system/cilium)",
     ),
     (
-        "B47: a rollout that begins before the handover",
+        "a rollout starts before the handover",
         cilium,
         |w| set(w)["metadata"]["generation"] = json!(4),
         handover,
         BLOCK,
         Reason::NetworkAgentRollingOut,
-        "a change of the Cilium agents is about to be rolled out",
+        "a rollout of the Cilium agents is about to start",
     ),
     (
         "an agent is not Ready",
@@ -342,19 +334,19 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "the Cilium agent of node worker3 is not Ready (Pod kube-system/cilium-worker3)",
+        "the Cilium agent on node worker3 is not Ready (Pod kube-system/cilium-worker3)",
     ),
     (
-        "the target's own is not Ready",
+        "the target's agent is not Ready",
         cilium,
         |w| not_ready(w, "worker2"),
         start,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker2 is not Ready",
+        "on node worker2 is not Ready",
     ),
     (
-        "a node has none",
+        "a node has no agent",
         cilium,
         |w| without(w, "worker1"),
         handover,
@@ -369,10 +361,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker1 is not Ready",
+        "on node worker1 is not Ready",
     ),
     (
-        "two workers fail where one may",
+        "two workers fail and one is tolerated",
         with_workers,
         |w| {
             not_ready(w, "worker3");
@@ -385,10 +377,10 @@ const UNHEALTHY: &[Row] = &[
         max_unavailable_two,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker3 is not Ready",
+        "on node worker3 is not Ready",
     ),
     (
-        "two workers fail in different ways where one may",
+        "two workers fail in different ways and one is tolerated",
         with_workers,
         |w| {
             not_ready(w, "worker3");
@@ -403,28 +395,28 @@ const UNHEALTHY: &[Row] = &[
         max_unavailable_two,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker3 is not Ready",
+        "on node worker3 is not Ready",
     ),
     (
-        "B61, B63: the node is Ready again, its agent is not",
+        "the node is Ready again but its agent is not",
         cilium,
         |w| not_ready(w, "worker2"),
         verify,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker2 is not Ready",
+        "on node worker2 is not Ready",
     ),
     (
-        "B62: Ready for 10 s only",
+        "Ready for only 10s",
         cilium,
         |w| ready_for(w, "worker2", 10),
         verify,
         BLOCK,
         Reason::NetworkAgentJustReady,
-        "the Cilium agent of node worker2 has been Ready for 10 s, wanted 30 s",
+        "the Cilium agent on node worker2 has been Ready for only 10s (minimum 30s)",
     ),
     (
-        "B62: Ready since before the boot counts from the return",
+        "a Ready time before the reboot counts from the return",
         cilium,
         unchanged,
         |case| {
@@ -433,10 +425,10 @@ const UNHEALTHY: &[Row] = &[
         },
         BLOCK,
         Reason::NetworkAgentJustReady,
-        "has been Ready for 4 s",
+        "has been Ready for only 4s",
     ),
     (
-        "B62: the taint is still there",
+        "the taint remains",
         cilium,
         |w| taint(w, "worker2"),
         verify,
@@ -454,34 +446,34 @@ const UNHEALTHY: &[Row] = &[
         "node worker1 has taint",
     ),
     (
-        "B66: after a server another node's agent is not Ready",
+        "verify of a control-plane node: another node's agent is not Ready",
         cilium,
         |w| not_ready(w, "worker3"),
         verify,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker3 is not Ready",
+        "on node worker3 is not Ready",
     ),
     (
-        "B66: at settle another node's agent is not Ready",
+        "settle: another node's agent is not Ready",
         with_workers,
         |w| not_ready(w, "worker3"),
         settle,
         BLOCK,
         Reason::NetworkAgentNotReady,
-        "of node worker3 is not Ready",
+        "on node worker3 is not Ready",
     ),
     (
-        "the agent gives addresses that the node was not given",
+        "the pod CIDRs differ",
         cilium,
         |w| w.named(SourceId::CiliumNodes, "worker3")["spec"]["ipam"]["podCIDRs"] = json!(["10.0.7.0/24"]),
         require_matching_cidrs,
         BLOCK,
         Reason::NetworkPodCIDRMismatch,
-        "the agent of node worker3 gives addresses of 10.0.7.0/24, and the node was given 10.42.2.0/24",
+        "the agent on node worker3 uses pod CIDRs 10.0.7.0/24, but the Node has 10.42.2.0/24",
     ),
     (
-        "neither has any",
+        "neither object has pod CIDRs",
         cilium,
         |w| {
             w.named(SourceId::CiliumNodes, "worker3")["spec"]["ipam"] = json!({});
@@ -491,13 +483,13 @@ const UNHEALTHY: &[Row] = &[
         require_matching_cidrs,
         BLOCK,
         Reason::NetworkPodCIDRMismatch,
-        "gives addresses of none, and the node was given none",
+        "uses pod CIDRs none, but the Node has none",
     ),
 ];
 
 const UNKNOWN: &[Row] = &[
     (
-        "verify: an agent that does not say since when",
+        "verify: the agent has no Ready time",
         cilium,
         |w| {
             drop(
@@ -510,10 +502,10 @@ const UNKNOWN: &[Row] = &[
         verify,
         Status::Unknown,
         Reason::ObservationMalformed,
-        "it is not known since when the Cilium agent of worker2 is Ready",
+        "cannot determine when the Cilium agent on worker2 became Ready",
     ),
     (
-        "verify: the return is not known",
+        "verify: the return time is unknown",
         cilium,
         unchanged,
         |case| {
@@ -522,10 +514,10 @@ const UNKNOWN: &[Row] = &[
         },
         Status::Unknown,
         Reason::ObservationMalformed,
-        "it is not known since when",
+        "cannot determine when",
     ),
     (
-        "CIDRs must agree and Cilium's kind is not there",
+        "CIDRs must match and the CiliumNode CRD is missing",
         cilium,
         |w| drop(w.0.remove(&SourceId::CiliumNodes)),
         require_matching_cidrs,
@@ -540,20 +532,20 @@ fn evaluates_agents_at_each_moment() {
     TABLE.check(HEALTHY.iter().chain(UNHEALTHY).chain(UNKNOWN));
 }
 
-/// What may go without a stop: the end of what was done, and why that is right.
+/// Mutations that may unblock the gate: the suffix of the description, and the justification.
 const ALLOWED: &[(&str, &str)] = &[
-    ("spec.taints deleted", "the API leaves the empty list out: no taint"),
+    ("spec.taints deleted", "the API omits an empty list, so there is no taint"),
     ("spec.taints nulled", "the same"),
     ("spec.taints.0 deleted", "no taint"),
-    ("metadata.deletionTimestamp deleted", "then it is not being deleted"),
+    ("metadata.deletionTimestamp deleted", "the pod is not being deleted"),
     ("metadata.deletionTimestamp nulled", "the same"),
-    ("worker2: metadata.labels deleted", "a worker: only a control-plane node's agents are asked for everywhere"),
+    ("worker2: metadata.labels deleted", "the target becomes a worker, so other nodes are not checked at verify"),
     ("worker2: metadata.labels nulled", "the same"),
     ("worker2: metadata.labels.node-role.kubernetes.io/control-plane deleted", "the same"),
 ];
 
-/// Paths whose loss makes the node NotReady, which is gate `nodes-ready`'s, or the DaemonSet one of no plug-in, which is
-/// none of this gate's.
+/// Whether a mutation makes the node NotReady, which gate `nodes-ready` handles, or makes the DaemonSet match no
+/// plugin.
 fn is_out_of_scope(survivor: &str) -> bool {
     let node = survivor.starts_with("nodes ") && survivor.contains(": status.conditions");
     let daemon_set = survivor.starts_with("daemon-sets ") && survivor.contains(": spec.selector");
@@ -582,8 +574,8 @@ fn preexisting_failure_only_warns() {
         case.run.as_mut().expect("a run").baseline = vec![baseline.clone()];
         let finding = case.evaluate(&GATE);
         assert_eq!(finding.status, Status::Warn, "{moment}: {finding:?}");
-        assert!(finding.message.contains("it was so before the run"), "{}", finding.message);
-        // Another one is worse.
+        assert!(finding.message.contains("already the case before the run"), "{}", finding.message);
+        // An additional failure blocks.
         let mut world = unhealthy();
         not_ready(&mut world, "worker2");
         let mut case = world.case();
@@ -604,7 +596,7 @@ fn unreadable_source_is_unknown() {
         assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "DaemonSets {kind}");
         let mut case = cilium().case();
         case.facts.cilium_nodes = failed(*kind);
-        assert_eq!(case.evaluate(&GATE).status, Status::Pass, "nobody asks");
+        assert_eq!(case.evaluate(&GATE).status, Status::Pass, "CiliumNodes are not required by default");
         require_matching_cidrs(&mut case);
         assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "CiliumNodes {kind}");
     }

@@ -1,4 +1,4 @@
-//! Table of gate `nodes-ready`.
+//! Tests for gate `nodes-ready`.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,8 @@ use crate::gates::RunContext;
 use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, node_lease, now};
 
-/// Bends `worker3` (or another) of three nodes; `workers` are no control-plane nodes.
+/// Sets up three nodes and applies `change` to the one called `name`. The nodes in `workers` are not control-plane
+/// nodes.
 fn mutate_node(case: &mut Case, name: &str, workers: &[&str], change: impl Fn(&mut Value)) {
     let documents: Vec<Value> = ["worker1", "worker2", "worker3"]
         .into_iter()
@@ -68,22 +69,16 @@ fn checks_other_nodes_before_the_action() {
     use Reason::{NodeLeaseStale, NodeNetworkUnavailable, NodeNotReady, NodeUnderPressure};
     use Status::{Block, Pass, Unknown};
     let rows: [Row; 17] = [
+        ("healthy", |_| {}, Pass, Reason::Passed, "2 other nodes are Ready and healthy (Lease, pressure, network)"),
         (
-            "fine",
-            |_| {},
-            Pass,
-            Reason::Passed,
-            "all other 2 nodes are Ready, with fresh leases, no pressure and their network",
-        ),
-        (
-            "B14: not Ready",
+            "not Ready",
             |c| mutate_node(c, "worker3", &[], set("Ready", "False")),
             Block,
             NodeNotReady,
             "node worker3 is not Ready: False (Why), since 2026-11-30T00:59:00Z",
         ),
         (
-            "B13: Ready is Unknown, and with it all else: one problem",
+            "all conditions Unknown is one problem",
             |c| {
                 mutate_node(c, "worker3", &[], |document| {
                     for condition in document["status"]["conditions"].as_array_mut().expect("a list") {
@@ -103,7 +98,7 @@ fn checks_other_nodes_before_the_action() {
             "is not Ready: missing",
         ),
         (
-            "the target is asked by another gate",
+            "another gate checks the target",
             |c| mutate_node(c, "worker2", &[], set("Ready", "False")),
             Pass,
             Reason::Passed,
@@ -115,14 +110,14 @@ fn checks_other_nodes_before_the_action() {
             |c| leases(c, "worker1", 41),
             Block,
             NodeLeaseStale,
-            "the Lease of node worker1 was renewed 41 s ago, wanted within 40 s",
+            "the Lease of node worker1 was last renewed 41s ago (limit 40s)",
         ),
         (
             "no Lease",
             |c| c.facts.leases = good(&[node_lease("worker1", 5)]),
             Block,
             NodeLeaseStale,
-            "the Lease of node worker3 was renewed never",
+            "the Lease of node worker3 is missing or was never renewed",
         ),
         (
             "a Lease of the same name elsewhere",
@@ -133,14 +128,14 @@ fn checks_other_nodes_before_the_action() {
             },
             Block,
             NodeLeaseStale,
-            "the Lease of node worker3 was renewed never",
+            "the Lease of node worker3 is missing or was never renewed",
         ),
         (
-            "a Lease of the future",
+            "a Lease renewed in the future",
             |c| leases(c, "worker1", -41),
             Unknown,
             NodeLeaseStale,
-            "renewed 41 s in the future: its clock or ours is wrong",
+            "has a renewal time 41s in the future; check the clocks",
         ),
         (
             "memory",
@@ -161,14 +156,14 @@ fn checks_other_nodes_before_the_action() {
             |c| mutate_node(c, "worker3", &[], set("PIDPressure", "Unknown")),
             Unknown,
             NodeUnderPressure,
-            "whether node worker3 has PIDPressure is not known (Why)",
+            "condition PIDPressure of node worker3 is Unknown (Why)",
         ),
         (
-            "a pressure that nobody reports",
+            "a missing pressure condition",
             |c| mutate_node(c, "worker3", &[], without("DiskPressure")),
             Unknown,
             Reason::ObservationMalformed,
-            "node worker3 has no condition DiskPressure, which every kubelet reports",
+            "node worker3 is missing the required DiskPressure condition",
         ),
         (
             "no network",
@@ -189,7 +184,7 @@ fn checks_other_nodes_before_the_action() {
             |c| mutate_node(c, "worker3", &[], set("NetworkUnavailable", "Unknown")),
             Unknown,
             NodeNetworkUnavailable,
-            "whether node worker3 has NetworkUnavailable is not known",
+            "condition NetworkUnavailable of node worker3 is Unknown",
         ),
     ];
     check(&BEFORE, &rows);
@@ -209,17 +204,17 @@ fn applies_max_unavailable_to_workers() {
             },
             Warn,
             NodeNotReady,
-            "fewer than 2 workers may fail (max_unavailable)",
+            "fewer than 2 workers are failing (max_unavailable)",
         ),
         (
-            "one worker, and something is unknown of it: it counts as failing",
+            "a worker with an Unknown condition counts as failing",
             |c| {
                 c.settings.limits.max_unavailable = 2;
                 mutate_node(c, "worker3", &WORKERS, set("DiskPressure", "Unknown"));
             },
             Warn,
             NodeUnderPressure,
-            "fewer than 2 workers may fail",
+            "fewer than 2 workers are failing",
         ),
         (
             "two workers of two",
@@ -230,10 +225,10 @@ fn applies_max_unavailable_to_workers() {
             },
             Block,
             Reason::NodeLeaseStale,
-            "the Lease of node worker1 was renewed 300 s ago, wanted within 40 s; and 1 more",
+            "the Lease of node worker1 was last renewed 5m ago (limit 40s); and 1 more",
         ),
         (
-            "a control-plane node, strictly",
+            "the limit does not apply to a control-plane node",
             |c| {
                 c.settings.limits.max_unavailable = 5;
                 mutate_node(c, "worker3", &["worker1"], set("Ready", "False"));
@@ -257,7 +252,7 @@ fn applies_max_unavailable_to_workers() {
             },
             Status::Pass,
             Reason::Passed,
-            "all other 1 nodes",
+            "1 other node is Ready",
         ),
         (
             "an ignored control-plane node",
@@ -277,16 +272,16 @@ fn applies_max_unavailable_to_workers() {
 fn verify_warns_and_settle_checks_all_nodes() {
     use Reason::{NodeNotReady, NodeUnderPressure};
     let verify: [Row; 3] = [
-        ("fine", |_| {}, Status::Pass, Reason::Passed, "all other 2 nodes"),
+        ("healthy", |_| {}, Status::Pass, Reason::Passed, "2 other nodes are Ready"),
         (
-            "another one fails: the target is not kept cordoned for it",
+            "another node's failure does not keep the target cordoned",
             |c| mutate_node(c, "worker3", &[], set("Ready", "False")),
             Status::Warn,
             NodeNotReady,
-            "it does not keep worker2 cordoned, and no other node starts",
+            "this does not keep worker2 cordoned, but no other run will start",
         ),
         (
-            "the target is asked by another gate",
+            "another gate checks the target",
             |c| mutate_node(c, "worker2", &[], set("Ready", "False")),
             Status::Pass,
             Reason::Passed,
@@ -295,7 +290,7 @@ fn verify_warns_and_settle_checks_all_nodes() {
     ];
     check(&[Moment::Verify], &verify);
     let settle: [Row; 5] = [
-        ("fine", |_| {}, Status::Pass, Reason::Passed, "all 3 nodes are Ready"),
+        ("healthy", |_| {}, Status::Pass, Reason::Passed, "3 nodes are Ready"),
         (
             "another one",
             |c| mutate_node(c, "worker3", &[], set("Ready", "False")),
@@ -314,7 +309,7 @@ fn verify_warns_and_settle_checks_all_nodes() {
             "node worker2 has MemoryPressure",
         ),
         (
-            "it was so at the start",
+            "already failing at the start",
             |c| {
                 mutate_node(c, "worker3", &[], set("DiskPressure", "True"));
                 c.run = Some(RunContext {
@@ -324,10 +319,10 @@ fn verify_warns_and_settle_checks_all_nodes() {
             },
             Status::Warn,
             NodeUnderPressure,
-            "it was so before the run",
+            "already the case before the run",
         ),
         (
-            "something else was so at the start",
+            "a different condition was failing at the start",
             |c| {
                 mutate_node(c, "worker3", &[], set("DiskPressure", "True"));
                 c.run = Some(RunContext {
@@ -348,7 +343,7 @@ fn baseline(field: &str) -> Finding {
         gate: GateId::NodesReady,
         status: Status::Warn,
         reason: Reason::NodeUnderPressure,
-        message: "waived".into(),
+        message: "overridden".into(),
         evidence: vec![Evidence::new("Node worker3", field, "True", "False")],
         evidence_left_out: 0,
         outlook: None,
@@ -376,14 +371,14 @@ fn unreadable_source_is_unknown() {
             "although the kind is built in",
         ),
         (
-            "leases not asked",
+            "leases not requested",
             |c| c.facts.leases = Observation::NotAsked,
             Unknown,
             Reason::NotAsked,
             "nothing asked for leases",
         ),
         (
-            "an odd condition",
+            "a malformed condition",
             |c| {
                 mutate_node(c, "worker3", &[], |document| document["status"]["conditions"][0]["status"] = json!("true"))
             },
@@ -417,7 +412,7 @@ fn corrupt_fields_never_unblock() {
     };
     mutation::check(&mutated(&set("Ready", "False")), &[], with_node);
     mutation::check(&mutated(&set("MemoryPressure", "True")), &[], with_node);
-    // Where no cloud provider and no plug-in reports the network there is no such condition; `last` in the list.
+    // The condition, last in the list, is optional. It is absent if no cloud provider or network plugin reports it.
     mutation::check(&mutated(&set("NetworkUnavailable", "True")), &["/status/conditions/5 deleted"], with_node);
 
     let with_lease = |document: &Value| {

@@ -1,11 +1,9 @@
-//! The answers for many nodes at once, without judging the whole cluster anew for each.
+//! Evaluates the gates for many nodes without checking the entire cluster again for each node. A run never uses this,
+//! because it evaluates only its own node.
 //!
-//! For a look only: a run always asks for its own node alone. At moment `start`
-//! - Longhorn's gates judge all once, and for each node what is on it and what is wrong anyway;
-//! - gates about the cluster have one answer for all nodes that do not stand out (see `alike`);
-//! - every other gate is asked for each node, with that node's part of the long lists.
-//!
-//! At other moments only the last holds.
+//! At `start`, the Longhorn gates check everything once, and cluster-wide gates share one finding among ordinary nodes
+//! (see `uniform`). All other gates, and all gates at other moments, are evaluated per node on that node's part of the
+//! large lists.
 
 mod index;
 #[cfg(test)]
@@ -24,28 +22,29 @@ use crate::gates::{Batch, GATES, GateInput, evaluate};
 pub(crate) use index::{AffectedIndex, Affects};
 pub(crate) use uniform::{is_name_boundary, nodes_that, replace_node_name};
 
-/// A target that no node can be called: what is wrong for it is wrong whoever asks.
+/// An invalid node name. A problem that is found for this target applies to every node.
 const NO_TARGET: &str = "(nobody)";
-/// The label by which the budget of one of Longhorn's instance managers selects its pod.
+/// The label that the budget of a Longhorn instance manager uses to select its pod.
 const LONGHORN_NODE: &str = "longhorn.io/node";
 
-/// A question to the gates outside of any run.
+/// An evaluation of the gates outside a run.
 #[derive(Debug, Clone, Copy)]
 pub struct BatchEvaluation<'a> {
     /// The settings.
     pub settings: &'a Settings,
-    /// Why nodes would be maintained.
+    /// The kind of maintenance.
     pub scope: &'a Scope,
-    /// When in a run.
+    /// The moment to evaluate.
     pub moment: Moment,
-    /// Who asks.
+    /// What triggered the evaluation.
     pub trigger: Trigger,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
 impl<'a> BatchEvaluation<'a> {
-    /// What [`evaluate`] answers for each of these nodes, in their order. The facts are as before afterwards.
+    /// Returns the result of [`evaluate`] for each target, in order. `facts` is modified temporarily and restored
+    /// before returning.
     #[must_use]
     pub fn findings(&self, facts: &mut Facts, targets: &[String]) -> Vec<Vec<Finding>> {
         if let [only] = targets {
@@ -69,7 +68,7 @@ impl<'a> BatchEvaluation<'a> {
         GateInput { facts, settings, target, scope, strategy: scope.strategy, moment, trigger, run: None, now }
     }
 
-    /// Asks the gates that can answer for all nodes together, and says which these are.
+    /// Evaluates the gates that support all nodes at once, and returns their IDs.
     fn evaluate_together(&self, facts: &Facts, targets: &[String], results: &mut [Vec<Finding>]) -> Vec<GateId> {
         let no_target = self.input(facts, NO_TARGET);
         let inputs: Vec<GateInput<'_>> = targets.iter().map(|target| self.input(facts, target)).collect();
@@ -93,13 +92,13 @@ impl<'a> BatchEvaluation<'a> {
         evaluated
     }
 
-    /// Asks for each node, with the pods and budgets of other nodes out of sight.
+    /// Evaluates each node with the pods and budgets of other nodes hidden.
     fn evaluate_per_node(&self, facts: &mut Facts, targets: &[String], results: &mut [Vec<Finding>]) {
         let all_pods = swap(&mut facts.target_pods, Vec::new());
         let all_kureds = swap(&mut facts.kured_pods, Vec::new());
         let all_budgets = swap(&mut facts.pod_disruption_budgets, Vec::new());
         let pods = by_node(&all_pods, |pod| pod.node_name.as_deref());
-        // One pod of each template stays in sight: a rollout is seen by them.
+        // Keep one pod of each template visible, so that a rollout is still detected.
         let mut templates = BTreeSet::new();
         let kureds = by_node(&all_kureds, |pod| {
             let first = templates.insert((&pod.metadata.namespace, &pod.daemon_set, &pod.revision, pod.is_finished()));
@@ -121,7 +120,7 @@ impl<'a> BatchEvaluation<'a> {
     }
 }
 
-/// Puts other items into a list that was read, and returns those that it had.
+/// Replaces the items of a known list and returns the previous items.
 fn swap<T>(listed: &mut Listed<T>, items: Vec<Item<T>>) -> Vec<Item<T>> {
     match listed {
         Observation::Known { value, .. } => std::mem::replace(value, items),
@@ -129,7 +128,7 @@ fn swap<T>(listed: &mut Listed<T>, items: Vec<Item<T>>) -> Vec<Item<T>> {
     }
 }
 
-/// Items by the node that they belong to. What has none, or is not understood, concerns all.
+/// Indexes items by node. An item that is malformed or has no node applies to all nodes.
 fn by_node<'a, T>(
     items: &'a [Item<T>],
     mut node_of: impl FnMut(&'a T) -> Option<&'a str>,

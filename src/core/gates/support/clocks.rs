@@ -1,9 +1,9 @@
-//! Whether our clock and those of the nodes agree.
+//! Detects clock skew between maint and the nodes.
 //!
-//! Whose clock is wrong cannot be seen, but that they differ can: a kubelet renews its Lease every 10 s
-//! (`spec.renewTime`, by the node's clock; `nodeLeaseDurationSeconds` 40), so a Lease of a Ready node is never ahead of a
-//! right clock, and seldom older than 40 s. More than half of them ahead by over 60 s: ours is behind. All of them older
-//! than 60 s and those 40: ours is ahead. A single node's wrong clock is found by gate `nodes-ready`.
+//! A kubelet renews its Lease every 10s using the node's clock, so the Lease of a Ready node is never in the future and
+//! is rarely older than 40s (`nodeLeaseDurationSeconds`). maint's clock is behind if more than half of the Leases are
+//! over 60s in the future, and ahead if all are older than 60s plus 40s. Gate `nodes-ready` detects a wrong clock on a
+//! single node.
 
 use std::collections::BTreeSet;
 
@@ -13,12 +13,12 @@ use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::Lease;
 use crate::gates::{Draft, GateInput};
 
-/// Seconds by which clocks may differ.
+/// The tolerated clock skew, in seconds.
 const MAX_SKEW_SECONDS: i64 = 60;
-/// Age in seconds that the Lease of a healthy node may reach.
+/// The maximum age of a healthy node's Lease, in seconds.
 const LEASE_SECONDS: i64 = 40;
 
-/// Compares our clock with those of the Ready nodes.
+/// Compares maint's clock with the clocks of the Ready nodes.
 pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some(all) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
     let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
@@ -36,24 +36,27 @@ pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     ages.sort_by_key(|(age, lease)| (*age, lease.metadata.name.as_str()));
     let Some((newest, lease)) = ages.first().copied() else {
         let evidence =
-            Evidence::new("Leases of Ready nodes", "spec.renewTime", "none", "one to compare our clock with");
-        let message = "whether our clock is right cannot be told: no Ready node renews a Lease";
+            Evidence::new("Leases of Ready nodes", "spec.renewTime", "none", "a renewal time to compare with");
+        let message = "cannot check maint's clock: no Ready node is renewing its Lease";
         return draft.unknown(Reason::ClockSkew, message, evidence);
     };
     let ahead = ages.iter().filter(|(age, _)| *age < -MAX_SKEW_SECONDS).count();
     let message = if ahead * 2 > ages.len() {
         let all = ages.len();
         format!(
-            "our clock is behind: {ahead} of {all} Ready nodes renewed their Lease in the future, up to {} s",
-            -newest
+            "maint's clock is behind: the Lease of {ahead} of {} was renewed up to {} in the future",
+            crate::text::count(all, "Ready node"),
+            crate::text::duration(-newest)
         )
     } else if newest > MAX_SKEW_SECONDS + LEASE_SECONDS {
-        format!("our clock is ahead: the newest Lease of a Ready node is {newest} s old, and kubelets renew every 10 s")
+        let age = crate::text::duration(newest);
+        format!("maint's clock is ahead: the newest Lease of a Ready node is {age} old, but kubelets renew every 10s")
     } else {
         return;
     };
     let object = format!("Lease {}/{}", Lease::NODE_NAMESPACE, lease.metadata.name);
-    let seen = if newest < 0 { format!("{} s in the future", -newest) } else { format!("{newest} s ago") };
-    let wanted = format!("within {MAX_SKEW_SECONDS} s of our clock");
+    let offset = crate::text::duration(newest.abs());
+    let seen = if newest < 0 { format!("{offset} in the future") } else { format!("{offset} ago") };
+    let wanted = format!("within {} of maint's clock", crate::text::duration(MAX_SKEW_SECONDS));
     draft.unknown(Reason::ClockSkew, message, Evidence::new(object, "spec.renewTime", seen, wanted));
 }

@@ -1,7 +1,8 @@
-//! Who answers DNS: found by the DNS Service and its EndpointSlices, else by its pods. Shared by the CoreDNS gates.
+//! Finds the DNS endpoints for the CoreDNS gates, from the DNS Service and its EndpointSlices or, without a Service,
+//! from the pods.
 //!
-//! An endpoint counts if it is ready, not terminating, and on a node that is Ready with a fresh Lease: the endpoint
-//! of a dead node stays ready until the node is marked (up to 50 s).
+//! An endpoint counts if it is ready, not terminating, and on a Ready node with a fresh Lease. The Lease matters
+//! because an endpoint on a dead node stays ready for up to 50s.
 
 pub(crate) mod snapshot;
 
@@ -15,50 +16,51 @@ use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Servic
 use crate::gates::{Draft, GateInput};
 use crate::mutant;
 
-/// One ready endpoint, once for both address families.
+/// One DNS endpoint, merged across address families.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DnsEndpoint {
-    /// The pod's name, or its address where it is no pod.
+    /// The pod name, or the address if the endpoint is not a pod.
     pub name: String,
-    /// Where it is, and whether it counts there.
+    /// Whether the endpoint counts, and on which node.
     pub state: EndpointState,
 }
 
-/// Where an endpoint is.
+/// Whether an endpoint counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum EndpointState {
-    /// On this node, which is Ready with a fresh Lease: it counts.
+    /// It counts. It is on this node, which is Ready and has a fresh Lease.
     ReadyOn(String),
-    /// It does not count, and why.
+    /// It does not count, for this reason.
     Excluded(String),
-    /// It cannot be told whether it counts, and why.
+    /// Whether it counts is unknown, for this reason.
     Undetermined(String),
 }
 
-/// All that is known of who answers DNS.
+/// The observed state of cluster DNS.
 #[derive(Debug)]
 pub(crate) struct Dns<'a> {
-    /// For sentences: `Service kube-system/kube-dns`, or the pods where there is no Service.
+    /// The name for messages: `Service kube-system/kube-dns`, or a description of the pods if there is no Service.
     pub backend: String,
-    /// Ready endpoints, and those that were left out with the reason why.
+    /// All endpoints, including those that do not count.
     pub endpoints: Vec<DnsEndpoint>,
-    /// Nothing of Services, slices and pods was malformed: there are no further endpoints.
+    /// No Service, slice or pod was malformed, so there are no other endpoints.
     pub complete: bool,
     /// The nodes.
     pub nodes: Listing<'a, Node>,
 }
 
-/// One endpoint as found, before the families are put together.
+/// An endpoint before address families are merged.
 struct RawEndpoint<'a> {
     uid: Option<&'a str>,
     name: Option<&'a str>,
     addresses: &'a [String],
     node: Option<&'a str>,
-    /// Why it does not serve; none if it does.
+    /// Why the endpoint is not serving. `None` if it is.
     fault: Option<String>,
 }
 
-/// Reads who answers DNS. None if that cannot be told, or nobody does: the draft holds the unknown or the block.
+/// Reads the DNS endpoints. Returns `None` and adds an unknown or a block to the draft if they are unreadable or there
+/// are none.
 pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Dns<'a>> {
     let services = services(draft, input);
     let nodes = read_built_in(draft, SourceId::Nodes, &input.facts.nodes);
@@ -87,7 +89,7 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
         if complete {
             draft.block(
                 Reason::CoreDNSNotFound,
-                format!("nothing answers DNS: {backend}: no endpoint"),
+                format!("no DNS endpoints found behind {backend}"),
                 Evidence::new(backend, "endpoints", "none", "ready endpoints"),
             );
         }
@@ -99,12 +101,12 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     Some(Dns { backend, endpoints, complete, nodes })
 }
 
-/// What [`ready_dns_endpoints`] needs to be read.
+/// The sources that [`ready_dns_endpoints`] needs.
 pub(crate) const READS: &[SourceId] =
     &[SourceId::Nodes, SourceId::Leases, SourceId::Services, SourceId::EndpointSlices, SourceId::DnsPods];
 
-/// How many DNS endpoints count, for the proof of a run: as gate `coredns-replicas` counts them. None where that
-/// cannot be told for certain, so that a server that did not answer is never written down as a moment without DNS.
+/// Counts DNS endpoints as gate `coredns-replicas` does, for the run's DNS record. Returns `None` if the count is
+/// uncertain, so that a failed API request is never recorded as a DNS outage.
 fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
     let mut draft = Draft::new(GateId::CorednsReplicas, input);
     let counted = match read(&mut draft, input) {
@@ -115,7 +117,7 @@ fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
     (draft.finish(String::new()).status != Status::Unknown).then_some(counted)
 }
 
-/// The DNS Services. More than one is common: NodeLocal DNSCache adds `kube-dns-upstream` over the same pods.
+/// The DNS Services. There are often several: NodeLocal DNSCache adds `kube-dns-upstream` for the same pods.
 pub(crate) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Service>> {
     let mut services = read_built_in(draft, SourceId::Services, &input.facts.services)?.in_namespace(
         draft,
@@ -127,7 +129,8 @@ pub(crate) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> O
     Some(services)
 }
 
-/// The Deployments behind the DNS Services; behind the DNS label where there is no Service, or one without selector.
+/// Returns the Deployments that a DNS Service selects or that have the DNS label, and all Deployments in the DNS
+/// namespace.
 pub(crate) fn deployments<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
@@ -140,7 +143,7 @@ pub(crate) fn deployments<'a>(
         |deployment| &deployment.metadata,
     );
     for deployment in &all.items {
-        // apps/v1 demands labels that match spec.selector: a template without any was not read completely.
+        // apps/v1 requires labels that match spec.selector, so a template without labels is incomplete.
         if deployment.pod_labels.is_empty() {
             let object = format!("Deployment {}", deployment.metadata.full_name());
             draft.unknown(
@@ -162,7 +165,7 @@ pub(crate) fn deployments<'a>(
 }
 
 fn is_dns(labels: &BTreeMap<String, String>) -> bool {
-    // The exact value: `node-local-dns` is only a cache, `kube-dns-autoscaler` no DNS at all.
+    // Match the exact value: `node-local-dns` is only a cache, and `kube-dns-autoscaler` is not a DNS server.
     labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
 }
 
@@ -201,7 +204,7 @@ fn pod_endpoint(pod: &Pod) -> RawEndpoint<'_> {
     let fault = match ready {
         _ if pod.metadata.deletion_timestamp.is_some() => Some("terminating".to_owned()),
         Some(TriState::True) => None,
-        other => Some(format!("not ready: {}", other.map_or("no condition Ready", TriState::as_str))),
+        other => Some(format!("not ready: {}", other.map_or("no Ready condition", TriState::as_str))),
     };
     RawEndpoint {
         uid: Some(pod.metadata.uid.as_str()).filter(|uid| !uid.is_empty()),
@@ -230,8 +233,8 @@ fn slice_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = RawEndpoint<'_
     })
 }
 
-/// Puts together what is one pod: the same uid, the same name, or a shared address. Dual-stack Services have a slice
-/// for each address family, and two Services may share their pods.
+/// Groups endpoints that are the same pod, by UID, name or shared address. A dual-stack Service has one slice per
+/// address family, and two Services can share pods.
 fn group_by_pod<'a, 'b>(found: &'b [RawEndpoint<'a>]) -> Vec<Vec<&'b RawEndpoint<'a>>> {
     let same = |one: &RawEndpoint<'_>, other: &RawEndpoint<'_>| {
         (one.uid.is_some() && one.uid == other.uid)
@@ -241,7 +244,7 @@ fn group_by_pod<'a, 'b>(found: &'b [RawEndpoint<'a>]) -> Vec<Vec<&'b RawEndpoint
     };
     let mut groups: Vec<Vec<&RawEndpoint<'_>>> = Vec::new();
     for next in found {
-        // An entry can tie groups that nothing tied before, so all that match are joined.
+        // An entry can link groups that were separate, so merge all that match.
         let (matching, mut rest): (Vec<_>, Vec<_>) =
             groups.into_iter().partition(|group| group.iter().any(|member| same(member, next)));
         let mut joined: Vec<&RawEndpoint<'_>> = matching.into_iter().flatten().collect();
@@ -265,17 +268,17 @@ fn endpoint(
         .or_else(|| same.iter().flat_map(|found| found.addresses).next().map(String::as_str))
         .unwrap_or("an endpoint without a name")
         .to_owned();
-    // One family that does not serve is a pod that does not serve: half an answer is none.
+    // A pod counts only if it serves every address family.
     let fault = same.iter().find_map(|found| found.fault.clone());
     let anonymous = same.iter().all(|found| found.uid.is_none() && found.name.is_none());
     let places: BTreeSet<Option<&str>> = same.iter().map(|found| found.node).collect();
     let place = match (fault, places.first().copied().flatten()) {
         (Some(fault), _) => EndpointState::Excluded(fault),
-        (None, _) if anonymous && two_families => EndpointState::Undetermined(
-            "it has no targetRef, so it may be another address of one that counts".to_owned(),
-        ),
+        (None, _) if anonymous && two_families => {
+            EndpointState::Undetermined("it has no targetRef and may duplicate another endpoint".to_owned())
+        }
         (None, Some(node)) if places.len() == 1 => state_on_node(input, node, nodes, leases),
-        (None, _) => EndpointState::Undetermined("it has no nodeName, or two".to_owned()),
+        (None, _) => EndpointState::Undetermined("its nodeName is missing or ambiguous".to_owned()),
     };
     DnsEndpoint { name, state: place }
 }
@@ -299,14 +302,16 @@ fn state_on_node(
     }
     match nodes::lease_age_seconds(input, &leases.items, name) {
         _ if nodes::lease_is_fresh(input, &leases.items, name) => EndpointState::ReadyOn(name.to_owned()),
-        Some(age) => EndpointState::Excluded(format!("node {name} last renewed its Lease {age} s ago")),
+        Some(age) => {
+            EndpointState::Excluded(format!("node {name} last renewed its Lease {} ago", crate::text::duration(age)))
+        }
         None if leases.complete => EndpointState::Excluded(format!("node {name} has no Lease")),
         None => EndpointState::Undetermined(format!("the Lease of node {name} could not be read")),
     }
 }
 
 impl Dns<'_> {
-    /// The nodes of the endpoints that count, one entry for each endpoint.
+    /// The node of each endpoint that counts. A node appears once per endpoint.
     pub(crate) fn serving_nodes(&self) -> impl Iterator<Item = &str> {
         self.endpoints.iter().filter_map(|endpoint| match &endpoint.state {
             EndpointState::ReadyOn(node) => Some(node.as_str()),
@@ -314,12 +319,12 @@ impl Dns<'_> {
         })
     }
 
-    /// How many endpoints might count.
+    /// The number of endpoints whose state is undetermined.
     pub(crate) fn undetermined(&self) -> usize {
         self.endpoints.iter().filter(|endpoint| matches!(endpoint.state, EndpointState::Undetermined(_))).count()
     }
 
-    /// All endpoints in words: `coredns-a on worker1, coredns-b not counted (not ready)`.
+    /// Describes the endpoints: `coredns-a on worker1, coredns-b not counted (not ready)`.
     pub(crate) fn describe(&self) -> String {
         let one = |endpoint: &DnsEndpoint| match &endpoint.state {
             EndpointState::ReadyOn(node) => format!("{} on {node}", endpoint.name),
@@ -327,7 +332,7 @@ impl Dns<'_> {
                 format!("{} not counted ({why})", endpoint.name)
             }
         };
-        // More names than this make no sentence; the evidence has the numbers.
+        // Keep the message short. The evidence has the counts.
         let shown = 6;
         let mut parts: Vec<String> = self.endpoints.iter().take(shown).map(one).collect();
         if self.endpoints.len() > shown {
@@ -336,32 +341,32 @@ impl Dns<'_> {
         parts.join(", ")
     }
 
-    /// Reports that there are fewer than wanted: a block where that is certain, else an unknown.
+    /// Reports too few endpoints: a block if that is certain, otherwise an unknown.
     pub(crate) fn report_shortage(&self, draft: &mut Draft<'_>, counted: usize, wanted: usize, shortage: Shortage) {
         let evidence = Evidence::new(&self.backend, shortage.field, counted.to_string(), format!(">= {wanted}"));
         if counted + self.undetermined() >= wanted {
             let message =
-                format!("{}, and {} cannot be placed: {}", shortage.message, self.undetermined(), self.describe());
+                format!("{}, plus {} undetermined: {}", shortage.message, self.undetermined(), self.describe());
             draft.unknown(Reason::ObservationMalformed, message, evidence);
         } else if self.complete {
             draft.block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence);
         }
-        // What is incomplete is an unknown of the draft already.
+        // For an incomplete list, the draft already has an unknown.
     }
 }
 
-/// What is lacking, in words.
+/// Describes a shortage of endpoints.
 pub(crate) struct Shortage {
-    /// The reason if it is certain.
+    /// The reason to report if the shortage is certain.
     pub reason: Reason,
     /// The field of the evidence.
     pub field: &'static str,
-    /// The sentence, without the endpoints.
+    /// The message, without the list of endpoints.
     pub message: String,
 }
 
-/// Settling asks for no worse than what was failing, or waived, at the start: an old shortage holds nobody. Only a
-/// finding with the same reason is comparable, and counts must not have fallen.
+/// At verify and settle, turns a finding into a warning if it is no worse than the baseline. The baseline must have the
+/// same reason, and no count may have dropped.
 pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) -> Finding {
     let settling = matches!(input.moment, Moment::Verify | Moment::Settle);
     let (Some(run), true, true) = (input.run, settling, finding.blocks()) else { return finding };
@@ -393,7 +398,7 @@ mod tests {
     use crate::gates::testing::{Case, NODES, World, node_lease, now};
     use serde_json::json;
 
-    /// Name, what happens to the facts, the number for the record.
+    /// The name, the cluster mutation, the case mutation and the expected count.
     type Row = (&'static str, fn(&mut World), fn(&mut Case), Option<usize>);
 
     #[test]

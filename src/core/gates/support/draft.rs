@@ -1,4 +1,4 @@
-//! A finding in the making: reads facts without forgetting what could not be read, collects problems, keeps the worst.
+//! Builds a finding. A draft reads facts, records every failed read, collects problems and reports the worst one.
 
 use jiff::Timestamp;
 
@@ -8,20 +8,19 @@ use crate::gates::GateInput;
 use crate::matrix::time_allowance;
 use crate::mutant;
 
-/// What a source says to a gate.
+/// The result of reading a source.
 #[derive(Debug)]
 pub enum Read<T> {
-    /// It was read.
+    /// The source was read.
     Known(T),
-    /// The kind does not exist here.
+    /// The kind does not exist in this cluster.
     Absent,
-    /// It could not be read or is too old. The draft already holds the unknown.
+    /// The read failed or the data is stale. The draft already contains the unknown.
     Unreadable,
-    /// This input cannot answer.
+    /// The input does not include this source.
     NotQueried,
 }
 
-/// One thing that is wrong.
 #[derive(Debug, Clone)]
 struct Problem {
     status: Status,
@@ -29,11 +28,11 @@ struct Problem {
     message: String,
     since: Option<Timestamp>,
     evidence: Vec<Evidence>,
-    /// Where the gate knows more than the reason says.
+    /// Replaces the default remediation of the reason.
     remediation: Option<Remediation>,
 }
 
-/// A finding in the making.
+/// A finding under construction.
 #[derive(Debug, Clone)]
 pub struct Draft<'a> {
     input: &'a GateInput<'a>,
@@ -43,13 +42,13 @@ pub struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    /// An empty draft: nothing wrong so far.
+    /// Creates a draft without problems.
     #[must_use]
     pub const fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
         Self { input, gate, problems: Vec::new(), observed_at: None }
     }
 
-    /// Reads a list. Items that could not be decoded become unknowns of the finding; the good ones are returned.
+    /// Reads a list and returns its valid items. Each malformed item adds an unknown.
     pub fn read<T>(&mut self, source: SourceId, listed: &'a Listed<T>) -> Read<Vec<&'a T>> {
         match self.observe(source, listed) {
             Read::Known(items) => {
@@ -64,7 +63,7 @@ impl<'a> Draft<'a> {
                                 &malformed.object,
                                 &malformed.path,
                                 malformed.problem.strip_prefix("is ").unwrap_or(&malformed.problem),
-                                "a readable field",
+                                "a valid value",
                             ),
                         ),
                     }
@@ -77,17 +76,18 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Reads anything observed. Failed and stale become unknowns of the finding.
+    /// Reads any observation. A failed or stale one adds an unknown.
     pub fn observe<T>(&mut self, source: SourceId, observation: &'a Observation<T>) -> Read<&'a T> {
         if let Some(at) = observation.at() {
             self.observed_at = Some(self.observed_at.map_or(at, |known| known.min(at)));
             let limit = self.max_age_seconds(source);
             let age = self.input.now.duration_since(at).as_secs();
             if age > limit && !matches!(observation, Observation::Failed { .. }) {
+                let (age, limit) = (crate::text::duration(age), crate::text::duration(limit));
                 self.unknown(
                     Reason::ObservationStale,
-                    format!("what is known of {source} is {age} s old, allowed are {limit} s"),
-                    Evidence::new(source.as_str(), "age", format!("{age} s"), format!("<= {limit} s")),
+                    format!("data for {source} is stale: {age} old (limit {limit})"),
+                    Evidence::new(source.as_str(), "age", age, format!("<= {limit}")),
                 );
                 return Read::Unreadable;
             }
@@ -100,8 +100,8 @@ impl<'a> Draft<'a> {
             Observation::Failed { kind, detail, .. } => {
                 self.unknown(
                     Reason::ObservationFailed,
-                    format!("{source} could not be read ({kind}): {detail}"),
-                    Evidence::new(source.as_str(), "read", kind.as_str(), "an answer"),
+                    format!("cannot read {source} ({kind}): {detail}"),
+                    Evidence::new(source.as_str(), "read", kind.as_str(), "a response"),
                 );
                 if *kind == FailureKind::Forbidden {
                     self.set_self_resolving(SelfResolving::No, None);
@@ -111,7 +111,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The age of a matrix counts from its first probe, and long rows take their time.
+    /// The age of a matrix is measured from its first probe, so its limit grows with the row length.
     fn max_age_seconds(&self, source: SourceId) -> i64 {
         let matrix = self.input.facts.matrix.known().filter(|_| source == SourceId::Matrix);
         let row = matrix.map_or(0, |matrix| matrix.nodes.len().min(matrix.cells.len()));
@@ -119,22 +119,22 @@ impl<'a> Draft<'a> {
         spec_of(source).map_or(DEFAULT_MAX_AGE_SECONDS + more, |spec| spec.max_age_seconds)
     }
 
-    /// A block.
+    /// Adds a blocking problem.
     pub fn block(&mut self, reason: Reason, message: impl Into<String>, evidence: Evidence) {
         self.add(Status::Block, reason, message.into(), None, vec![evidence]);
     }
 
-    /// An unknown.
+    /// Adds a problem with status unknown.
     pub fn unknown(&mut self, reason: Reason, message: impl Into<String>, evidence: Evidence) {
         self.add(Status::Unknown, reason, message.into(), None, vec![evidence]);
     }
 
-    /// A warning.
+    /// Adds a warning.
     pub fn warn(&mut self, reason: Reason, message: impl Into<String>, evidence: Evidence) {
         self.add(Status::Warn, reason, message.into(), None, vec![evidence]);
     }
 
-    /// Any of them, with several pieces of evidence and a time since when.
+    /// Adds a problem with any status, several pieces of evidence and an optional start time.
     pub fn add(
         &mut self,
         status: Status,
@@ -146,40 +146,41 @@ impl<'a> Draft<'a> {
         self.problems.push(Problem { status, reason, message, since, evidence, remediation: None });
     }
 
-    /// Says of the problem that was added last whether and when it heals, where that is not as usual for its reason.
+    /// Sets whether and when the last added problem resolves by itself, replacing the default of its reason.
     pub fn set_self_resolving(&mut self, heals: SelfResolving, wait_ends: Option<Timestamp>) {
         if let Some(last) = self.problems.last() {
             self.set_remediation(Remediation::of(last.reason).with_resolution(heals, wait_ends));
         }
     }
 
-    /// Gives the problem that was added last a way out of its own.
+    /// Sets the remediation of the last added problem.
     pub fn set_remediation(&mut self, remediation: Remediation) {
         if let Some(last) = self.problems.last_mut() {
             last.remediation = Some(remediation);
         }
     }
 
-    /// Whether something blocks or is unknown so far.
+    /// Whether the draft contains a block or an unknown.
     #[must_use]
     pub fn is_blocking(&self) -> bool {
         self.problems.iter().any(|problem| matches!(problem.status, Status::Block | Status::Unknown))
     }
 
-    /// The answer: the worst problem (the first of equals) with all evidence, or a pass with this sentence.
+    /// Returns the worst problem with the evidence of all problems, or a pass with this message. The first problem wins
+    /// a tie.
     #[must_use]
     pub fn finish(self, pass: impl Into<String>) -> Finding {
         self.build(Status::Pass, Reason::Passed, pass.into())
     }
 
-    /// The gate does not apply, unless a problem was found on the way.
+    /// Returns a not-applicable finding, unless the draft contains a problem.
     #[must_use]
     pub fn not_applicable(self, reason: Reason, message: impl Into<String>) -> Finding {
         self.build(Status::NotApplicable, reason, message.into())
     }
 
     fn build(mut self, status: Status, reason: Reason, message: String) -> Finding {
-        // A stable sort: what was found first among equals stays first.
+        // The sort is stable, so the first problem wins a tie.
         self.problems.sort_by_key(|problem| std::cmp::Reverse(problem.status));
         let (status, reason, message, since) = match self.problems.split_first() {
             None => (status, reason, message, None),
@@ -190,7 +191,7 @@ impl<'a> Draft<'a> {
                 worst.since,
             ),
         };
-        // Beside what stops, a warning need not end.
+        // If anything blocks, warnings do not contribute to the remediation.
         let relevant = self.problems.iter_mut().filter(|problem| problem.status >= status.min(Status::Unknown));
         let remediations: Vec<Remediation> = relevant
             .map(|problem| problem.remediation.take().unwrap_or_else(|| Remediation::of(problem.reason)))
@@ -213,7 +214,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-/// How many problems more there are, and the reasons among them that the sentence before does not have.
+/// The message suffix that counts the other problems and lists their reasons, except the one already reported.
 fn others_suffix(summary: Reason, rest: &[Problem]) -> String {
     if rest.is_empty() {
         return String::new();
@@ -234,7 +235,7 @@ fn others_suffix(summary: Reason, rest: &[Problem]) -> String {
     format!("; and {} more{names}", rest.len())
 }
 
-/// What a finding says up to the count of what else is wrong; which reasons those have is shown at the draft.
+/// The message of a finding without the list of other reasons, which the tests of this module cover.
 #[cfg(test)]
 pub(crate) fn main_message(finding: &Finding) -> &str {
     let counted = finding.message.rfind("; and ").map_or(0, |at| at + "; and ".len());
@@ -242,7 +243,7 @@ pub(crate) fn main_message(finding: &Finding) -> &str {
     &finding.message[..names.unwrap_or(finding.message.len())]
 }
 
-/// For what is probed rather than listed, in seconds.
+/// The maximum age of a probed source, in seconds.
 const DEFAULT_MAX_AGE_SECONDS: i64 = 60;
 
 #[cfg(test)]

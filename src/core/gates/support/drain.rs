@@ -1,4 +1,4 @@
-//! The target's pods as its drain sees them. Shared by the gates about them.
+//! Classifies the target's pods as a drain would. Shared by the gates that check those pods.
 
 use super::listing::{read_built_in, report_missing_field};
 use crate::api::{Evidence, Reason, SourceId};
@@ -7,19 +7,19 @@ use crate::drain::{DrainInput, DrainView};
 use crate::facts::Pod;
 use crate::gates::{Draft, GateInput};
 
-/// What [`view`] needs to be read. Without the workloads behind the pods: all ReplicaSets of a large cluster, read at
-/// every look of a waiting run, would be a high price for a warning; `maint plan` reads them.
+/// The sources that [`classify_pods`] needs. The pods' workloads are omitted, because listing all ReplicaSets on every
+/// poll is too expensive for a warning. `maint plan` does read them.
 pub(crate) const READS: &[SourceId] =
     &[SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::DaemonSets];
 
-/// Looks at the target's pods. None, with the unknown in the draft, where they could not be read. maint's own pods
-/// that act on nodes are none of the drain's business.
+/// Classifies the target's pods, except maint's own action pods. Returns `None` and adds an unknown to the draft if
+/// they are unreadable.
 pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<DrainView<'a>> {
     for pod in read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
         if pod.metadata.namespace.is_empty() {
             report_missing_field(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
         } else if pod.node_name.is_none() && pod.phase == "Running" {
-            report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "the node that it runs on");
+            report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "a node name");
         }
     }
     let question = DrainInput {
@@ -32,7 +32,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
         Ok(view) => Some(view),
         Err(why) => {
             if !draft.is_blocking() {
-                let evidence = Evidence::new(SourceId::TargetPods.as_str(), "read", "not understood", "a list");
+                let evidence = Evidence::new(SourceId::TargetPods.as_str(), "read", "malformed", "a list");
                 draft.unknown(Reason::ObservationMalformed, why, evidence);
             }
             None
@@ -40,7 +40,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
     }
 }
 
-/// Whether a pod is one of those by which maint acts on nodes: none of a drain's business.
+/// Whether a pod is one of maint's action or sentinel pods, which a drain ignores.
 pub(crate) fn is_action_pod(settings: &Settings, pod: &Pod) -> bool {
     [&settings.action.pod.namespace, &settings.kured.sentinel.namespace].contains(&&pod.metadata.namespace)
 }
@@ -59,7 +59,7 @@ pub(crate) mod testing {
         })
     }
 
-    /// The same of DaemonSet `agent`, as `with_kured` has its DaemonSets: by name.
+    /// A Ready pod on `worker2` that belongs to the DaemonSet named `owner`.
     pub(crate) fn daemon(name: &str, owner: &str) -> Value {
         let mut pod = pod(name);
         pod["metadata"]["ownerReferences"] = json!([
@@ -77,7 +77,7 @@ pub(crate) mod testing {
         })
     }
 
-    /// A budget over `app=web` that wants `desired` of `healthy` pods.
+    /// A budget for `app=web` that requires `desired` pods and has `healthy` pods.
     pub(crate) fn budget(name: &str, desired: i64, healthy: i64, expected: i64) -> Value {
         json!({
             "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}"), "generation": 1},

@@ -1,4 +1,4 @@
-//! Nodes that other runs are about to take away, or have.
+//! Finds the nodes that are under maintenance.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,9 @@ use crate::api::names::ANNOTATION_OWNER;
 use crate::facts::Node;
 use crate::gates::{Draft, GateInput, Read};
 
-/// Names of the nodes that a run has or is about to take away: with a record in flight, or with our owner annotation,
-/// which is written in the same request as the cordon. None, with the unknown in the draft, where records cannot be
-/// read. A cluster without maint's kinds has none; a dump may not answer, and there the annotations must do.
+/// The nodes that have an active Maintenance or maint's owner annotation, which is written in the same request as the
+/// cordon. Returns `None` and adds an unknown to the draft if Maintenances are unreadable. If the CRD is not installed
+/// or a dump omits it, only the annotations count.
 pub(crate) fn nodes_in_flight<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,

@@ -1,6 +1,6 @@
-//! Lists that are read only as far as other facts or the settings call for them.
+//! Selectors for lists whose extent depends on other facts or on the settings.
 //!
-//! A reader may list more than this says, as a dump does: the gates select by themselves.
+//! A reader may list more than this, as a dump does, because the gates filter the items themselves.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,8 @@ use crate::config::Settings;
 use crate::facts::{Facts, MirrorPod, Pod, Resources};
 use crate::gates::control_plane::etcd;
 
-/// What to list of a source, once the target's pods, the nodes and the webhooks are read: namespaces and labels, each
-/// empty for all. Nothing where no gate will look at it.
+/// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
+/// if no gate needs the source. The target's pods, the nodes and the webhooks must be read first.
 #[must_use]
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
     let pods = || facts.target_pods.good();
@@ -57,12 +57,12 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
     selected.into_iter().collect()
 }
 
-/// Whether the cluster is small enough for a list of all its pods.
+/// Whether the cluster is small enough to list all of its pods.
 pub(crate) fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
     facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
 }
 
-/// Whether a pod would be made anew on another node, and may ask for something there.
+/// Whether a pod would be recreated on another node and may request resources there.
 pub(crate) fn needs_capacity(pod: &Pod) -> bool {
     let moves = pod.controller.is_some()
         && !pod.is_controlled_by("DaemonSet")

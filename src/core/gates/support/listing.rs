@@ -1,20 +1,21 @@
-//! Lists of built-in kinds that a gate cannot do without: not asked, absent and incomplete are never taken for empty.
+//! Reads lists of built-in kinds that a gate requires. A list that is absent, incomplete or not queried is never
+//! treated as empty.
 
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Listed, Metadata};
 use crate::gates::{Draft, Read};
 
-/// What could be understood of a list, and whether that is all of it.
+/// The valid items of a list, and whether they are all of its items.
 #[derive(Debug, Clone)]
 pub(crate) struct Listing<'a, T> {
     /// The objects that could be decoded.
     pub items: Vec<&'a T>,
-    /// Nothing was malformed: what is not among the items does not exist.
+    /// No item was malformed, so an object that is not listed does not exist.
     pub complete: bool,
 }
 
-/// Reads a list that every cluster can answer. None, with the unknown in the draft, where it was not answered: a
-/// dump without a file for the kind, and a kind that the API denies although it is built in, prove nothing.
+/// Reads a list of a built-in kind. Returns `None` and adds an unknown to the draft if the read failed, a dump omits
+/// the kind, or the API server reports that it does not exist.
 pub(crate) fn read_built_in<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
@@ -29,7 +30,7 @@ pub(crate) fn read_built_in<'a, T>(
         Read::Absent => {
             draft.unknown(
                 Reason::ObservationFailed,
-                format!("the API says that {source} do not exist, although the kind is built in"),
+                format!("the API server reports that {source} do not exist, although the kind is built in"),
                 Evidence::new(source.as_str(), "read", "absent", "a list"),
             );
             None
@@ -38,14 +39,15 @@ pub(crate) fn read_built_in<'a, T>(
     }
 }
 
-/// The unknown of what nobody asked for: a dump without a file for the kind, or a reader that was not told.
+/// Adds an unknown for a source that was not queried or is missing from a dump.
 pub(crate) fn not_queried<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
-    let evidence = Evidence::new(source.as_str(), "read", "not asked", "an answer");
-    draft.unknown(Reason::NotAsked, format!("nothing asked for {source}"), evidence);
+    let evidence = Evidence::new(source.as_str(), "read", "not queried", "a response");
+    draft.unknown(Reason::NotAsked, format!("no data for {source}: not queried"), evidence);
     None
 }
 
-/// The unknown of an object without a field by which it is matched with others: it would match none, and look harmless.
+/// Adds an unknown for an object that lacks a field used for matching. It would otherwise match nothing and appear
+/// harmless.
 pub(crate) fn report_missing_field(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
     let object = format!("{kind} {}", of.full_name());
     let message = format!("{object}: {field} is missing");
@@ -53,8 +55,7 @@ pub(crate) fn report_missing_field(draft: &mut Draft<'_>, kind: &str, of: &Metad
 }
 
 impl<T> Listing<'_, T> {
-    /// Keeps the objects of one namespace. One that does not tell its namespace may belong to it: it is dropped, and
-    /// becomes an unknown.
+    /// Keeps the objects of one namespace. An object without a namespace is dropped and adds an unknown.
     pub(crate) fn in_namespace(
         mut self,
         draft: &mut Draft<'_>,
@@ -82,7 +83,7 @@ mod tests {
     use crate::gates::testing::{Case, known, now};
     use serde_json::json;
 
-    /// Name, what the source said, how many items and whether that is all, and the finding.
+    /// The name, the observation, the expected item count and completeness, and the expected finding.
     type Row = (&'static str, Listed<Service>, Option<(usize, bool)>, Status, Reason);
 
     #[test]

@@ -1,4 +1,4 @@
-//! Longhorn's own settings, as far as the verdicts of its gates need them.
+//! The Longhorn settings that the Longhorn gates depend on.
 
 use std::collections::BTreeMap;
 
@@ -6,66 +6,66 @@ use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Item, Malformed};
 use crate::gates::{Draft, GateInput, Read};
 
-/// The settings by name. One that cannot be understood counts only where an answer depends on it.
+/// The settings by name. A malformed setting only matters if a result depends on it.
 #[derive(Debug)]
 pub(crate) struct LonghornSettings<'a> {
-    /// None if they could not be read: the draft holds the unknown.
+    /// `None` if the settings could not be read. The draft then contains the unknown.
     values: Option<BTreeMap<&'a str, Result<&'a str, String>>>,
-    /// One that does not tell its name: it may be any that is not among the values.
+    /// The error of a setting without a name. It could be any setting that is missing from `values`.
     nameless: Option<String>,
 }
 
-/// What a setting says.
+/// The result of looking up a setting.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Setting {
-    /// This value.
+    /// The setting has this value.
     Value(String),
     /// Longhorn has no such setting (an older release).
     Missing,
-    /// It could not be read or understood, and why.
+    /// The setting is unreadable or malformed, for this reason.
     Unreadable(String),
 }
 
 /// What Longhorn does with a node that is being drained (`node-drain-policy`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DrainPolicy {
-    /// Every replica needs another healthy one on a schedulable node.
+    /// Every replica needs another healthy replica on a schedulable node.
     BlockIfLast,
-    /// As above, but only replicas that run; those of detached volumes may stay.
+    /// The same, but only for running replicas. Replicas of detached volumes may stay.
     AllowIfStopped,
-    /// Longhorn first moves the replicas away, as many as the policy names.
+    /// Longhorn first evicts all replicas or the last ones, depending on the policy.
     Evicts,
-    /// Nothing holds the drain.
+    /// Longhorn never blocks the drain.
     AlwaysAllow,
 }
 
 impl<'a> LonghornSettings<'a> {
-    /// Where a moment needs none of them.
+    /// A placeholder for moments that need no settings.
     pub const fn unread() -> Self {
         Self { values: None, nameless: None }
     }
 
-    /// Reads them. None at all is an unknown: an empty list of volumes may be that of a wrong namespace.
+    /// Reads the settings. An empty list adds an unknown, because the namespace may be wrong.
     pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Self {
         let items = match draft.observe(SourceId::LonghornSettings, &input.facts.longhorn_settings) {
             Read::Known(items) => items,
             Read::Unreadable => return Self::unread(),
             Read::Absent | Read::NotQueried => {
-                let evidence = Evidence::new("longhorn-settings", "read", "no answer", "a list");
-                let message = "nothing is known of longhorn-settings, although Longhorn is installed";
+                let evidence = Evidence::new("longhorn-settings", "read", "no response", "a list");
+                let message = "no data for longhorn-settings, although Longhorn is installed";
                 draft.unknown(Reason::ObservationFailed, message, evidence);
                 return Self::unread();
             }
         };
         if items.is_empty() {
-            // Longhorn makes all its settings at its first start. None means that the volumes are elsewhere too, and
-            // an empty list of volumes must not pass for a whole one.
+            // Longhorn creates all settings when it first starts. Without any, the volumes are in another namespace
+            // too, and the empty volume list must not pass as healthy.
             let namespace = &input.settings.longhorn.namespace;
             draft.unknown(
                 Reason::ObservationFailed,
                 format!(
-                    "Longhorn's kinds exist, but namespace {namespace} holds no setting of it: set [longhorn] \
-                     namespace to where it runs, or remove the leftover CRDs"
+                    "Longhorn's CRDs exist, but namespace {namespace} contains no Longhorn settings; set \
+                     [longhorn] namespace to where it runs, or remove the leftover CRDs"
                 ),
                 Evidence::new(format!("Namespace {namespace}"), "settings.longhorn.io", "0", "Longhorn's settings"),
             );
@@ -82,7 +82,8 @@ impl<'a> LonghornSettings<'a> {
         Self { values: Some(values.collect()), nameless }
     }
 
-    /// The value of a setting for a data engine: since 1.10 some are `{"v1":"..","v2":".."}`.
+    /// The value of a setting for a data engine. Since Longhorn 1.10, some values have the form
+    /// `{"v1":"..","v2":".."}`.
     pub fn get(&self, name: &str, data_engine: &str) -> Setting {
         let Some(values) = &self.values else {
             return Setting::Unreadable("the settings could not be read".to_owned());
@@ -95,28 +96,28 @@ impl<'a> LonghornSettings<'a> {
         }
     }
 
-    /// A whole number, `default` where Longhorn has no such setting.
+    /// An integer setting, or `default` if Longhorn has no such setting.
     ///
     /// # Errors
-    /// Why it cannot be told.
+    /// If the setting is unreadable or is not an integer.
     pub fn number(&self, name: &str, data_engine: &str, default: i64) -> Result<i64, String> {
         match self.get(name, data_engine) {
             Setting::Value(value) => {
-                value.parse().map_err(|_| format!("setting {name} is `{value}`, which is no whole number"))
+                value.parse().map_err(|_| format!("setting {name} is `{value}`, expected an integer"))
             }
             Setting::Missing => Ok(default),
             Setting::Unreadable(why) => Err(why),
         }
     }
 
-    /// What holds the drain of a node.
+    /// The `node-drain-policy` setting, parsed and as text.
     ///
     /// # Errors
-    /// Why it cannot be told: unreadable, or a word of a release that this version does not know.
+    /// If the setting is unreadable or names an unknown policy.
     pub fn drain_policy(&self) -> Result<(DrainPolicy, String), String> {
         let policy_name = match self.get("node-drain-policy", "v1") {
             Setting::Value(policy_name) => policy_name,
-            // Before 1.5 there was a yes or no, whose default is what became this policy.
+            // Before 1.5 the setting was a boolean, whose default corresponds to this policy.
             Setting::Missing => "block-if-contains-last-replica".to_owned(),
             Setting::Unreadable(why) => return Err(why),
         };
@@ -125,20 +126,20 @@ impl<'a> LonghornSettings<'a> {
             "allow-if-replica-is-stopped" => DrainPolicy::AllowIfStopped,
             "block-for-eviction" | "block-for-eviction-if-contains-last-replica" => DrainPolicy::Evicts,
             "always-allow" => DrainPolicy::AlwaysAllow,
-            other => return Err(format!("setting node-drain-policy is `{other}`, which is no known policy")),
+            other => return Err(format!("setting node-drain-policy has the unknown value `{other}`")),
         };
         Ok((policy, policy_name))
     }
 }
 
-/// Its name is all that tells which setting it is.
+/// Whether a malformed setting has no name and so cannot be identified.
 fn is_nameless(bad: &Malformed) -> bool {
     bad.object.ends_with(" without a name")
 }
 
 fn value_for_engine(value: &str, data_engine: &str) -> Setting {
     let engine = if data_engine.is_empty() { "v1" } else { data_engine };
-    let unreadable = || Setting::Unreadable(format!("`{value}` says nothing of data engine {engine}"));
+    let unreadable = || Setting::Unreadable(format!("`{value}` has no value for data engine {engine}"));
     let Ok(serde_json::Value::Object(map)) = serde_json::from_str(value) else { return unreadable() };
     match map.get(engine) {
         Some(serde_json::Value::String(text)) => Setting::Value(text.clone()),

@@ -1,4 +1,4 @@
-//! Readings of nodes that several gates share.
+//! Node helpers that several gates share.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,8 @@ use crate::config::Settings;
 use crate::facts::{Lease, Node, TriState};
 use crate::gates::GateInput;
 
-/// Why a node is not ready, with its evidence; none for a ready one. Only `Ready` being `True` is ready: a node
-/// without the condition, or with `Unknown`, is not.
+/// Returns the message, start time and evidence for a node that is not Ready, or `None` for a Ready node. A missing or
+/// `Unknown` condition counts as not Ready.
 pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evidence)> {
     let name = &node.metadata.name;
     let (value, since) = match node.condition("Ready") {
@@ -22,12 +22,12 @@ pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evide
     Some((format!("node {name} is not Ready: {value}"), since, evidence))
 }
 
-/// Whether a node is known not to be Ready. Only that excuses what fails on it: a missing condition excuses nothing.
+/// Whether a node is known to be not Ready. Gates skip failures on such a node. A missing condition does not qualify.
 pub(crate) fn is_down(node: &Node) -> bool {
     node.condition("Ready").is_some_and(|ready| ready.status != TriState::True)
 }
 
-/// Whether the kubelet's Lease was renewed within the limit; a node without one counts as not renewed.
+/// Whether the kubelet's Lease was renewed within the limit. A missing Lease counts as stale.
 pub(crate) fn lease_is_fresh(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> bool {
     lease_age_seconds(input, leases, node).is_some_and(|age| age <= input.settings.limits.node_lease_max_age_seconds)
 }
@@ -41,12 +41,12 @@ pub(crate) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: 
         .map(|renewed| input.now.duration_since(renewed).as_secs())
 }
 
-/// Whether the settings leave a node out; control-plane nodes are never ignored.
+/// Whether the node is in `ignore_nodes`. Control-plane nodes are never ignored.
 pub(crate) fn is_ignored(settings: &Settings, node: &Node) -> bool {
     !node.is_control_plane() && settings.limits.ignore_nodes.contains(&node.metadata.name)
 }
 
-/// All nodes but the target and those to be ignored; control-plane nodes are never ignored.
+/// All nodes except the target and ignored nodes. Control-plane nodes are never ignored.
 pub(crate) fn others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a Node> {
     let ignored: BTreeSet<&String> = input.settings.limits.ignore_nodes.iter().collect();
     nodes

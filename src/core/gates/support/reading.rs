@@ -1,4 +1,4 @@
-//! Reads that several gates share, and that leave no way to forget what was not read.
+//! Shared helpers for reading sources. Each records an unknown in the draft if the source cannot be read.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::{Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
 use crate::gates::{Draft, GateInput, Read};
 
-/// The objects of a list that every cluster can answer, see [`built_in`].
+/// The objects of a kind that every cluster serves. See [`built_in`].
 pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
     read_built_in(draft, source, listed).map(|listing| listing.items)
 }
 
-/// The same for the static pods in a pod list.
+/// Like [`required`], for the static pods in a pod list.
 pub(crate) fn mirror_pods<'a>(
     draft: &mut Draft<'a>,
     source: SourceId,
@@ -22,7 +22,7 @@ pub(crate) fn mirror_pods<'a>(
     Some(Listing { items: items.into_iter().filter_map(|pod| pod.0.as_deref()).collect(), complete })
 }
 
-/// The same for what is no list: the answers of the API servers, the matrix.
+/// Like [`required`], for a source that is not a list, such as API server readiness or the matrix.
 pub(crate) fn required_value<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
@@ -35,7 +35,7 @@ pub(crate) fn required_value<'a, T>(
     }
 }
 
-/// A list whose kind comes with a CRD: where the CRD is not installed there are none, and a dump may not tell.
+/// The objects of a CRD kind. The list is empty if the CRD is not installed or a dump does not include the kind.
 pub(crate) fn installed<'a, T>(
     input: &GateInput<'_>,
     draft: &mut Draft<'a>,
@@ -51,12 +51,12 @@ pub(crate) fn installed<'a, T>(
     }
 }
 
-/// Whether something may be not asked at all: a look before any run, perhaps at a dump. A run always asks.
+/// Whether a source may legitimately be missing. A check outside a run may use a dump, but a run reads every source.
 pub(crate) const fn may_be_a_dump(input: &GateInput<'_>) -> bool {
     matches!(input.moment, Moment::Start) && input.run.is_none()
 }
 
-/// A document in an annotation or a ConfigMap. One that cannot be read becomes an unknown of the finding.
+/// Parses a document from an annotation or a ConfigMap. A parse error becomes an unknown in the draft.
 pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &str, field: &str, text: &str) -> Option<T> {
     match T::parse(text) {
         Ok(document) => Some(document),
@@ -65,14 +65,14 @@ pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &str, field: 
             draft.unknown(
                 Reason::ObservationMalformed,
                 format!("{object}: {field} {error}"),
-                Evidence::new(object, field, shown, format!("a readable {} document", T::KIND)),
+                Evidence::new(object, field, shown, format!("a valid {} document", T::KIND)),
             );
             None
         }
     }
 }
 
-/// Whether the API has a Node of this name, readable or not.
+/// Whether a Node with this name exists, even if it is malformed.
 pub(crate) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
     input.facts.nodes.known().into_iter().flatten().any(|item| match item {
         Item::Good(node) => node.metadata.name == name,
@@ -80,19 +80,19 @@ pub(crate) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
     })
 }
 
-/// The nodes whose run is between its cordon and its end, by name.
+/// The runs that have cordoned their node and not yet finished, by node name.
 pub(crate) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a str, &'a Maintenance> {
     maintenances.iter().filter(|run| run.in_flight()).map(|run| (run.node_name.as_str(), *run)).collect()
 }
 
-/// The key of a cluster autoscaler's or an operator's taint that says that the node is about to be deleted.
+/// The key of a taint by which a cluster autoscaler or an operator marks the node for deletion.
 pub(crate) fn deletion_taint(node: &Node) -> Option<&str> {
     node.taints.iter().map(|taint| taint.key.as_str()).find(|key| key.starts_with("ToBeDeleted"))
 }
 
-/// Whether this very field of this object was failing in the same way when the run began, or was waived then: verify
-/// and settle only ask that it is no worse. "In the same way" is the first word of the value: what was unknown then and
-/// is broken now is worse, another age or error text is not.
+/// Whether this field of this object was failing in the same way when the run started, even if it was overridden.
+/// Verify and settle only require that nothing got worse. Values are compared by their first word, so a change from
+/// unknown to broken counts as new, but a different age or error text does not.
 pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
     let same = |old: &Evidence| {
         old.object == evidence.object

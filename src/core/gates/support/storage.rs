@@ -1,4 +1,4 @@
-//! Readings that both storage gates share: sources that must be there, the nodes, and what was known at the start.
+//! Helpers that the storage gates share: required sources, a node index and the baseline comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::{Item, Listed, Node, TriState};
 use crate::gates::{Draft, GateInput, Read};
 
-/// A list that must be there; `None` means that the draft holds the unknown.
+/// Reads a list that must exist. Returns `None` after recording an unknown in the draft.
 pub(crate) fn required<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
@@ -22,7 +22,7 @@ pub(crate) fn required<'a, T>(
         Read::Absent | Read::NotQueried => {
             draft.unknown(
                 Reason::ObservationFailed,
-                format!("nothing is known of {source}, although {because}"),
+                format!("no data for {source}, although {because}"),
                 Evidence::new(source.as_str(), "read", "no answer", "a list"),
             );
             None
@@ -30,12 +30,12 @@ pub(crate) fn required<'a, T>(
     }
 }
 
-/// What a source listed.
+/// The items of a source.
 #[derive(Debug)]
 pub(crate) struct List<'a, T> {
     /// The items that could be decoded.
     pub items: Vec<&'a T>,
-    /// Whether these are all: what follows from the *absence* of an object may only be told of a complete list.
+    /// Whether every item was decoded. Only a complete list shows that an object does not exist.
     pub complete: bool,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct NodeIndex<'a> {
 }
 
 impl<'a> NodeIndex<'a> {
-    /// Reads the nodes; `None` means that the draft holds the unknown.
+    /// Reads the nodes. Returns `None` after recording an unknown in the draft.
     pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Self> {
         let list = required(draft, SourceId::Nodes, &input.facts.nodes, "every cluster has nodes")?;
         let unreadable = input.facts.nodes.known().into_iter().flatten().filter_map(|item| match item {
@@ -60,30 +60,30 @@ impl<'a> NodeIndex<'a> {
         })
     }
 
-    /// Whether Kubernetes has no such node. One that could not be decoded is there all the same.
+    /// Whether the node does not exist. A malformed node counts as existing.
     pub fn is_gone(&self, name: &str) -> bool {
         !self.nodes.contains_key(name) && !self.unreadable.contains(name)
     }
 
-    /// Whether it exists and could not be decoded: nothing may be told of it.
+    /// Whether the node exists but could not be decoded.
     pub fn is_unreadable(&self, name: &str) -> bool {
         self.unreadable.contains(name)
     }
 
-    /// Whether it exists and says `Ready=True`.
+    /// Whether the node exists and reports `Ready=True`.
     pub fn is_ready(&self, name: &str) -> bool {
         let ready = self.nodes.get(name).and_then(|node| node.condition("Ready"));
         ready.is_some_and(|condition| condition.status == TriState::True)
     }
 
-    /// Whether new pods may be placed on it.
+    /// Whether the node exists and is not cordoned.
     pub fn is_schedulable(&self, name: &str) -> bool {
         self.nodes.get(name).is_some_and(|node| !node.is_cordoned())
     }
 }
 
-/// Whether the run's baseline has this very piece of evidence: it was so at the start, and was waived by a person or
-/// by a policy. At settle only "no worse than then" is asked.
+/// Whether this is the settle moment and the run's baseline has identical evidence. Such a problem existed at the start
+/// and was overridden by the user or a policy. Settle only requires that nothing got worse.
 pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
     input.moment == Moment::Settle
         && input.run.is_some_and(|run| {

@@ -1,4 +1,4 @@
-//! Table of gate `target`.
+//! Tests for gate `target`.
 
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ fn set_by(manager: &str) -> Value {
     document
 }
 
-/// Puts this in the place of `worker2`.
+/// Replaces `worker2` with this document.
 fn target(case: &mut Case, document: Value) {
     case.facts.nodes = known(&[node("worker1"), document, node("worker3")]);
 }
@@ -63,13 +63,13 @@ fn start() {
     use Reason::{TargetCordonedByOther, TargetNotFound, TargetNotReady};
     use Status::{Block, Pass, Unknown, Warn};
     let rows: [Row; 18] = [
-        ("fine", |_| {}, Pass, Reason::Passed, "node worker2 is Ready, and nobody else has cordoned it"),
+        ("healthy", |_| {}, Pass, Reason::Passed, "node worker2 is Ready and has no other cordon"),
         (
             "no such node",
             |c| c.target = "worker4".into(),
             Block,
             TargetNotFound,
-            "there is no node worker4; there are: worker1, worker2, worker3",
+            "node worker4 not found; known nodes: worker1, worker2, worker3",
         ),
         (
             "no such node, many others",
@@ -80,7 +80,7 @@ fn start() {
             },
             Block,
             TargetNotFound,
-            "there are: n10, n11, n12, n13, n14, n15, n16, n17, n18, n19 and 2 more",
+            "known nodes: n10, n11, n12, n13, n14, n15, n16, n17, n18, n19 and 2 more",
         ),
         (
             "not Ready",
@@ -97,7 +97,7 @@ fn start() {
             "node worker2 is not Ready: Unknown",
         ),
         (
-            "cordoned by a person",
+            "cordoned by a user",
             |c| {
                 target(
                     c,
@@ -108,7 +108,7 @@ fn start() {
             },
             Block,
             TargetCordonedByOther,
-            "node worker2 is cordoned, and not by maint (set by kubectl-cordon)",
+            "node worker2 was cordoned outside a maint run (set by kubectl-cordon)",
         ),
         (
             "the same for a manual run",
@@ -118,38 +118,38 @@ fn start() {
             },
             Warn,
             TargetCordonedByOther,
-            "(set by nobody that managedFields name); a manual run goes on, and leaves this cordon where it is",
+            "(set by an unknown field manager); a manual run continues and leaves this cordon in place",
         ),
         (
-            "our annotation, another manager",
+            "maint's annotation, another manager",
             |c| target(c, set_by("kubectl-cordon")),
             Block,
             TargetCordonedByOther,
-            "it has our owner annotation, but the cordon was set by kubectl-cordon",
+            "has maint's owner annotation, but its cordon was set by kubectl-cordon",
         ),
         (
-            "our manager, no annotation",
+            "maint's manager, no annotation",
             |c| target(c, mutated(cordoned_by_maint(), |n| n["metadata"]["annotations"] = json!({}))),
             Block,
             TargetCordonedByOther,
-            "is cordoned, and not by maint (set by maint)",
+            "was cordoned outside a maint run (set by maint)",
         ),
         (
-            "another run of ours",
+            "another maint run",
             |c| target(c, cordoned_by_maint()),
             Block,
             TargetCordonedByOther,
-            "cordoned by another run of maint (uid u-1)",
+            "cordoned by another maint run (uid u-1)",
         ),
         (
-            "this very run",
+            "the same run",
             |c| {
                 c.run = Some(run());
                 target(c, cordoned_by_maint());
             },
             Pass,
             Reason::Passed,
-            "nobody else",
+            "no other cordon",
         ),
         (
             "cordoned by the taint only",
@@ -159,7 +159,7 @@ fn start() {
             },
             Block,
             TargetCordonedByOther,
-            "by taint node.kubernetes.io/unschedulable only",
+            "only by taint node.kubernetes.io/unschedulable",
         ),
         (
             "about to be deleted",
@@ -181,14 +181,14 @@ fn start() {
             "Node worker2: metadata.annotations[maint.dev/owner] is no readable owner document",
         ),
         (
-            "an owner that is left over",
+            "a leftover owner annotation",
             |c| target(c, mutated(cordoned_by_maint(), |n| n["spec"] = json!({}))),
             Pass,
             Reason::Passed,
-            "nobody else",
+            "no other cordon",
         ),
         (
-            "there, and cannot be read",
+            "the node exists but is malformed",
             |c| target(c, mutated(node("worker2"), |n| n["status"]["nodeInfo"] = json!({}))),
             Unknown,
             Reason::ObservationMalformed,
@@ -217,28 +217,28 @@ fn cordoned_and_handover() {
     use {Reason::CordonRemoved, Status::Block, Status::Unknown};
     let rows: [Row; 9] = [
         (
-            "ours",
+            "cordoned for this run",
             |c| target(c, cordoned_by_maint()),
             Status::Pass,
             Reason::Passed,
             "node worker2 is still cordoned for this run",
         ),
         (
-            "B77: somebody uncordoned it",
+            "uncordoned externally",
             |c| target(c, mutated(cordoned_by_maint(), |n| n["spec"] = json!({}))),
             Block,
             CordonRemoved,
-            "somebody uncordoned node worker2 while this run was at work",
+            "node worker2 was uncordoned during this run",
         ),
         (
-            "only the taint is left: the scheduler's field is what counts",
+            "the taint alone is not a cordon",
             |c| {
                 let taint = json!([{"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}]);
                 target(c, mutated(cordoned_by_maint(), |n| n["spec"] = json!({"taints": taint})));
             },
             Block,
             CordonRemoved,
-            "somebody uncordoned node worker2",
+            "node worker2 was uncordoned",
         ),
         (
             "the owner annotation is gone",
@@ -248,14 +248,14 @@ fn cordoned_and_handover() {
             "no longer for this run: the owner annotation is missing",
         ),
         (
-            "uncordoned and cordoned anew by a person",
+            "uncordoned and cordoned again by a user",
             |c| target(c, set_by("kubectl-cordon")),
             Block,
             CordonRemoved,
-            "the cordon of node worker2 is no longer ours: it was set anew by kubectl-cordon",
+            "maint's cordon on node worker2 was removed and set again by kubectl-cordon",
         ),
         (
-            "the person's cordon of a manual run",
+            "a manual run keeps the user's cordon",
             |c| {
                 c.run = Some(RunContext { was_unschedulable: true, ..run() });
                 target(c, set_by("kubectl-cordon"));
@@ -265,14 +265,14 @@ fn cordoned_and_handover() {
             "still cordoned",
         ),
         (
-            "the person lifts it while a manual run is at work",
+            "the user uncordons during a manual run",
             |c| {
                 c.run = Some(RunContext { was_unschedulable: true, ..run() });
                 target(c, mutated(set_by("kubectl-cordon"), |n| n["spec"] = json!({})));
             },
             Block,
             CordonRemoved,
-            "somebody uncordoned node worker2",
+            "node worker2 was uncordoned",
         ),
         (
             "an unreadable owner",
@@ -286,13 +286,7 @@ fn cordoned_and_handover() {
             Reason::ObservationMalformed,
             "is no readable owner document: missing field `maintenance`",
         ),
-        (
-            "no run",
-            |c| c.run = None,
-            Unknown,
-            Reason::ObservationFailed,
-            "was asked without the run that it belongs to",
-        ),
+        ("no run", |c| c.run = None, Unknown, Reason::ObservationFailed, "without a run"),
     ];
     check(Moment::Cordoned, &rows);
     check(Moment::Handover, &rows);
@@ -319,17 +313,23 @@ fn verify() {
         case.facts.leases = good(&NODES.map(|name| node_lease(name, if name == "worker2" { seconds } else { 5 })));
     }
     let rows: [Row; 15] = [
-        ("back", |_| {}, Pass, Reason::Passed, "node worker2 is Ready and its kubelet reports, with a new boot ID"),
         (
-            "uncordoned by someone: it is verified all the same",
+            "back",
+            |_| {},
+            Pass,
+            Reason::Passed,
+            "node worker2 is Ready and its kubelet is reporting, with a new boot ID",
+        ),
+        (
+            "an externally uncordoned node is still verified",
             |c| target(c, node("worker2")),
             Pass,
             Reason::Passed,
             "Ready",
         ),
-        ("gone", |c| c.target = "worker4".into(), Block, TargetNotFound, "there is no node worker4"),
+        ("gone", |c| c.target = "worker4".into(), Block, TargetNotFound, "node worker4 not found"),
         (
-            "B78: not Ready",
+            "not Ready",
             |c| target(c, mutated(cordoned_by_maint(), |n| n["status"]["conditions"][0]["status"] = json!("False"))),
             Block,
             TargetNotReady,
@@ -343,24 +343,24 @@ fn verify() {
             "node worker2 did not reboot: its boot ID is still boot-before",
         ),
         (
-            "the same boot, and none was wanted",
+            "the same boot in a scope without a reboot",
             |c| {
                 c.scope = Scope::find(&c.settings, "service-restart").expect("built in");
                 target(c, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before")));
             },
             Pass,
             Reason::Passed,
-            "node worker2 is Ready and its kubelet reports",
+            "node worker2 is Ready and its kubelet is reporting",
         ),
         (
             "no boot ID was recorded",
             |c| c.run = Some(RunContext { boot_id_before: None, ..run() }),
             Unknown,
             NodeDidNotReboot,
-            "the boot ID before the act was not recorded",
+            "the previous boot ID was not recorded",
         ),
         (
-            "an empty one was",
+            "an empty boot ID was recorded",
             |c| c.run = Some(RunContext { boot_id_before: Some(String::new()), ..run() }),
             Unknown,
             NodeDidNotReboot,
@@ -373,28 +373,28 @@ fn verify() {
             NodeDidNotReboot,
             "its boot ID is empty",
         ),
-        ("no run", |c| c.run = None, Unknown, Reason::ObservationFailed, "moment verify was asked without the run"),
+        ("no run", |c| c.run = None, Unknown, Reason::ObservationFailed, "cannot evaluate moment verify without a run"),
         ("a Lease at its limit", |c| lease_of_target(c, 40), Pass, Reason::Passed, "Ready"),
         (
-            "an old Lease: Ready is a word of before",
+            "a stale Lease means that Ready is outdated",
             |c| lease_of_target(c, 41),
             Block,
             TargetNotReady,
-            "its Lease was renewed 41 s ago, wanted within 40 s",
+            "its Lease was last renewed 41s ago (limit 40s)",
         ),
         (
             "no Lease",
             |c| c.facts.leases = good(&[node_lease("worker1", 5)]),
             Block,
             TargetNotReady,
-            "its Lease was renewed never",
+            "its Lease is missing or was never renewed",
         ),
         (
-            "a Lease of the future",
+            "a Lease renewed in the future",
             |c| lease_of_target(c, -41),
             Unknown,
             TargetNotReady,
-            "the Lease of node worker2 is renewed 41 s in the future: its clock or ours is wrong",
+            "the Lease of node worker2 has a renewal time 41s in the future; check the clocks",
         ),
         (
             "leases failed",
@@ -419,7 +419,7 @@ fn corrupt_fields_never_unblock() {
     let unready = mutated(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("False"));
     mutation::check(&unready, &[], evaluate(Moment::Start));
     mutation::check(&unready, &[], evaluate(Moment::Verify));
-    // A field that is not there or null means false to Kubernetes: not cordoned.
+    // Kubernetes treats a missing or null field as false, so the node is not cordoned.
     mutation::check(
         &set_by("kubectl-cordon"),
         &["/spec/unschedulable deleted", "/spec/unschedulable nulled"],
@@ -432,7 +432,7 @@ fn corrupt_fields_never_unblock() {
 
 #[test]
 fn cordon_ownership_requires_every_marker() {
-    // Here the fixture is fine, and every bend at the marks of the cordon must stop the hand-over.
+    // This fixture passes. Every mutation of a cordon marker must block the hand-over.
     for (what, document) in mutation::mutations(&cordoned_by_maint()) {
         let mark = ["/spec", "/metadata/annotations", "/metadata/managedFields"].iter().any(|at| what.starts_with(at));
         if !mark || what.contains("/operation") {

@@ -1,4 +1,4 @@
-//! Spoils documents path by path: what stops must not become fine because a field is gone or odd.
+//! Corrupts documents one path at a time, to check that a missing or mistyped field never unblocks a gate.
 
 use serde_json::Value;
 
@@ -8,20 +8,20 @@ use crate::api::{SourceId, Status};
 use crate::facts::{Facts, ListVisitor, Listed, LiveRead, Source, SourceSpec, spec_of};
 use crate::gates::GateSpec;
 
-/// [`mutation::mutations`] with the paths as findings write them: `spec.replicas nulled`.
+/// [`mutation::mutations`] with dotted paths, as in findings: `spec.replicas nulled`.
 pub(crate) fn mutations(document: &Value) -> Vec<(String, Value)> {
     let dotted = |description: &str| description.trim_start_matches('/').replace('/', ".").replace("~1", "/");
     mutation::mutations(document).into_iter().map(|(description, mutated)| (dotted(&description), mutated)).collect()
 }
 
-/// Spoils every path of every document that a gate reads, one at a time, in a world where the gate blocks; `shape`
-/// makes the rest of the case. Returns what no longer stops: each must be allowed for a reason of its own, such as a
-/// default that Kubernetes itself defines.
+/// Mutates every path of every document that the gate reads, one at a time, in a world where the gate blocks.
+/// `configure` sets up the rest of the case. Returns the mutations that unblock the gate. The caller must justify each
+/// one, for example by a Kubernetes default.
 pub(crate) fn survivors(gate: &GateSpec, world: &World, configure: impl FnOnce(&mut Case)) -> Vec<String> {
     let mut case = world.clone().case();
     configure(&mut case);
     let finding = case.evaluate(gate);
-    assert_eq!(finding.status, Status::Block, "the fixture blocks: {}", finding.message);
+    assert_eq!(finding.status, Status::Block, "the fixture must block: {}", finding.message);
     let original = case.facts.clone();
     let mut survivors = Vec::new();
     for source in gate.reads {
@@ -42,7 +42,7 @@ pub(crate) fn survivors(gate: &GateSpec, world: &World, configure: impl FnOnce(&
     survivors
 }
 
-/// Puts documents in the place of one list.
+/// Replaces the list of one source with these documents.
 fn replace_list(facts: &mut Facts, source: SourceId, documents: &[Value]) {
     struct Replace<'d>(SourceId, &'d [Value]);
     impl<'a> ListVisitor<'a> for Replace<'_> {

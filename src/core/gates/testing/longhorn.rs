@@ -1,4 +1,4 @@
-//! Documents of storage, backups and virtual machines for the tables of their gates.
+//! Storage, backup and virtual machine fixtures for the gate tests.
 
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ fn true_condition(kind: &str) -> Value {
     json!({"type": kind, "status": "True", "reason": "", "message": "", "lastProbeTime": "", "lastTransitionTime": ago(86_400)})
 }
 
-/// A Ready node of Longhorn with one disk, `disk-<name>`.
+/// A Ready Longhorn node with one disk, `disk-<name>`.
 pub(crate) fn longhorn_node(name: &str) -> Value {
     longhorn(
         "Node",
@@ -51,7 +51,7 @@ pub(crate) fn instance_manager(node: &str, engines: &[&str]) -> Value {
     )
 }
 
-/// The budget of a node's instance manager.
+/// The PodDisruptionBudget of a node's instance manager.
 pub(crate) fn instance_manager_budget(node: &str) -> Value {
     json!({
         "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
@@ -65,7 +65,7 @@ pub(crate) fn instance_manager_budget(node: &str) -> Value {
     })
 }
 
-/// Longhorn's own attachment of a volume.
+/// A Longhorn VolumeAttachment for a volume.
 pub(crate) fn longhorn_attachment(volume: &str, kind: &str, node: &str) -> Value {
     longhorn(
         "VolumeAttachment",
@@ -78,13 +78,13 @@ pub(crate) fn longhorn_attachment(volume: &str, kind: &str, node: &str) -> Value
 }
 
 impl World {
-    /// Longhorn on every node, whole: see [`LonghornDocuments::healthy`].
+    /// Adds a healthy Longhorn installation on every node. See [`LonghornDocuments::healthy`].
     pub(crate) fn with_longhorn(mut self) -> Self {
         self.install_longhorn();
         self
     }
 
-    /// The same; what of Longhorn was there before is replaced.
+    /// Like [`Self::with_longhorn`], but in place. Replaces any existing Longhorn objects.
     pub(crate) fn install_longhorn(&mut self) {
         let LonghornDocuments { volumes, replicas, engines, settings } = LonghornDocuments::healthy();
         *self.of(SourceId::LonghornVolumes) = volumes;

@@ -1,4 +1,4 @@
-//! Bends documents in one place at a time: what blocks must not become fine because a field is gone or odd.
+//! Mutates documents one field at a time, to check that a missing or mistyped field never unblocks a gate.
 
 mod paths;
 
@@ -6,10 +6,10 @@ use serde_json::Value;
 
 pub(crate) use self::paths::mutations;
 
-/// Asks with every variant. What does not stop the run must be on the list of paths whose absence says something by
-/// Kubernetes' own definition; every entry of that list must be needed.
+/// Evaluates every mutation of a blocking document. `allowed` must list exactly the mutations that unblock the gate,
+/// which are those where Kubernetes defines a meaning for the absent field.
 pub(crate) fn check(document: &Value, allowed: &[&str], evaluate: impl Fn(&Value) -> crate::api::Finding) {
-    assert!(evaluate(document).blocks(), "the fixture itself does not stop: {:?}", evaluate(document));
+    assert!(evaluate(document).blocks(), "the unmodified fixture does not block: {:?}", evaluate(document));
     let mut passing = Vec::new();
     for (what, variant) in mutations(document) {
         let finding = evaluate(&variant);
@@ -19,6 +19,6 @@ pub(crate) fn check(document: &Value, allowed: &[&str], evaluate: impl Fn(&Value
         }
     }
     for what in allowed {
-        assert!(passing.iter().any(|passed| passed == what), "{what} is allowed and stops all the same");
+        assert!(passing.iter().any(|passed| passed == what), "{what} is listed as allowed but still blocks");
     }
 }

@@ -1,7 +1,7 @@
-//! What holds for every gate of the registry, whatever it asks.
+//! Properties that every registered gate must satisfy.
 //!
-//! Which sources a gate reads at a moment is found by experiment: the observation of one source is made a little
-//! older than all others, and a gate whose finding then carries that time has read it.
+//! The tests detect which sources a gate reads by making one observation slightly older than the others. If the finding
+//! carries that timestamp, the gate has read the source.
 
 use jiff::SignedDuration;
 use proptest::prelude::*;
@@ -14,7 +14,7 @@ use crate::facts::{
 use crate::gates::testing::{Case, World, now};
 use crate::gates::{GATES, GateSpec, sources_of};
 
-/// Applies one change to a listed source, or another to a probed one.
+/// A change to a source, with one method for listed sources and one for probed sources.
 trait Change {
     fn list<T>(&self, listed: &mut Listed<T>);
     fn probe<T>(&self, observation: &mut Observation<T>);
@@ -41,7 +41,7 @@ fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
     }
 }
 
-/// The source could not be read.
+/// Marks the source as unreadable.
 struct Fail(FailureKind);
 
 impl Change for Fail {
@@ -49,11 +49,11 @@ impl Change for Fail {
         self.probe(listed);
     }
     fn probe<T>(&self, observation: &mut Observation<T>) {
-        *observation = Observation::Failed { kind: self.0, detail: "no answer".to_owned(), at: now() };
+        *observation = Observation::Failed { kind: self.0, detail: "no response".to_owned(), at: now() };
     }
 }
 
-/// The observation is this many seconds old.
+/// Sets the age of the observation in seconds.
 struct Age(i64);
 
 impl Change for Age {
@@ -67,7 +67,7 @@ impl Change for Age {
     }
 }
 
-/// One more object that could not be understood. What is not there has none.
+/// Appends a malformed object to a known list.
 struct AddMalformed;
 
 impl Change for AddMalformed {
@@ -84,7 +84,7 @@ impl Change for AddMalformed {
     fn probe<T>(&self, _: &mut Observation<T>) {}
 }
 
-/// Every gate at each of its moments, on the whole healthy cluster.
+/// Every gate at each of its moments, on a healthy cluster.
 fn cases() -> Vec<(String, &'static GateSpec, Case)> {
     let mut all = Vec::new();
     for gate in GATES {
@@ -109,7 +109,7 @@ fn with_kured(moment: Moment, strategy: Strategy) -> Case {
     if moment == Moment::Start { case } else { case.with_run() }
 }
 
-/// The sources that the gate read to come to its answer.
+/// The sources that the gate reads to produce its finding.
 fn read_by(gate: &GateSpec, case: &mut Case) -> Vec<SourceId> {
     let mut found = Vec::new();
     for source in SourceId::ALL {
@@ -167,7 +167,7 @@ fn stale_or_malformed_source_never_passes() {
             let before = case.facts.clone();
             change(&mut case.facts, source, &Age(3_600));
             let finding = case.evaluate(gate);
-            assert!(finding.blocks(), "{row}: {source} of an hour ago: {} {}", finding.status, finding.message);
+            assert!(finding.blocks(), "{row}: {source} one hour old: {} {}", finding.status, finding.message);
             case.facts = before.clone();
             change(&mut case.facts, source, &AddMalformed);
             if case.facts.has_more_items(source, &before) {
@@ -180,7 +180,7 @@ fn stale_or_malformed_source_never_passes() {
 }
 
 impl Facts {
-    /// Whether a change to a source left a trace: lists that are absent have no items to spoil.
+    /// Whether the source has more items than in `before`. An absent list cannot gain a malformed item.
     fn has_more_items(&self, source: SourceId, before: &Self) -> bool {
         struct Count(std::cell::Cell<usize>);
         impl Change for Count {
@@ -203,7 +203,7 @@ fn moment_sources_include_declared_sources() {
     let settings = Settings::default();
     for (row, gate, case) in cases() {
         if !gate.applies_at(case.moment, &settings) || gate.policy(&settings) == Policy::Off {
-            // The configuration says when, or whether: its own table shows what is read then.
+            // The configuration decides when this gate runs. Its own tests cover what it reads.
             continue;
         }
         let needed = sources_of(case.moment, &settings);
@@ -214,8 +214,8 @@ fn moment_sources_include_declared_sources() {
 proptest! {
     #![proptest_config(crate::sample::properties(256))]
 
-    /// Any sources failing, any target, moment and trigger: nothing that was read and failed passes, the answer is
-    /// the same twice, and its reason is declared (`ask` checks that).
+    /// For any failing sources, target, moment and trigger: a gate that reads a failed source never passes, its finding
+    /// is deterministic, and its reason is declared (`evaluate` checks that).
     #[test]
     fn no_failure_passes_in_any_combination(
         gate in prop::sample::select(GATES.iter().map(|gate| gate.id).collect::<Vec<GateId>>()),
@@ -226,7 +226,7 @@ proptest! {
         failing in prop::sample::subsequence(SourceId::ALL.to_vec(), 0..SourceId::ALL.len()),
         kind in prop::sample::select(FailureKind::ALL),
     ) {
-        let gate = crate::gates::spec_of(gate).expect("a row");
+        let gate = crate::gates::spec_of(gate).expect("a registered gate");
         prop_assume!(gate.moments.contains(&moment));
         let mut case = Case { trigger, target: target.to_owned(), ..case(moment, strategy) };
         let read = read_by(gate, &mut case);

@@ -1,4 +1,4 @@
-//! Documents of a Longhorn installation, and VolumeAttachments.
+//! Fixtures for a Longhorn installation and for VolumeAttachments.
 
 use serde_json::{Value, json};
 
@@ -102,7 +102,7 @@ impl LonghornDocuments {
         self.engines.push(longhorn_engine(name, nodes));
     }
 
-    /// Adds a detached volume whose replicas are all whole.
+    /// Adds a detached volume whose replicas are all healthy.
     pub fn detach(&mut self, name: &str, nodes: &[&str]) {
         let mut volume = longhorn_volume(name, nodes.len(), "");
         volume["status"]["state"] = json!("detached");
@@ -134,7 +134,7 @@ impl LonghornDocuments {
 pub(crate) fn longhorn_healthy(case: &mut Case) {
     let documents = LonghornDocuments::healthy();
     documents.fill(case);
-    // A typo in a builder is no malformed item.
+    // Panic on a malformed fixture.
     case.facts.longhorn_volumes = good(&documents.volumes);
     case.facts.longhorn_replicas = good(&documents.replicas);
     case.facts.longhorn_engines = good(&documents.engines);

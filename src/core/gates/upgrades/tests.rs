@@ -1,4 +1,4 @@
-//! The table of gate `upgrades`.
+//! Tests for gate `upgrades`.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use super::GATE;
 use crate::api::{Moment, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Observation};
 
-/// A plan that has brought every node to its version.
+/// A Plan that has upgraded every node.
 fn plan(name: &str) -> Value {
     json!({
         "apiVersion": "upgrade.cattle.io/v1", "kind": "Plan",
@@ -26,7 +26,7 @@ fn plan(name: &str) -> Value {
     })
 }
 
-/// A Job that ended well.
+/// A Job that succeeded.
 fn job(namespace: &str, name: &str, labels: Value) -> Value {
     json!({
         "apiVersion": "batch/v1", "kind": "Job",
@@ -52,7 +52,7 @@ fn upgrade_job() -> Value {
     job("system-upgrade", "apply-server-on-worker3-with-5f0c", labels)
 }
 
-/// Both controllers, at rest.
+/// Both controllers installed and idle.
 fn idle() -> World {
     let mut world = World::healthy();
     *world.of(SourceId::UpgradePlans) = vec![plan("server"), plan("agent")];
@@ -94,9 +94,9 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2 upgrade plans is at work, no chart is being installed",
+        "no upgrade or chart installation is in progress (2 plans checked)",
     ),
-    ("the same at handover", |_| {}, handover, Status::Pass, Reason::Passed, "none of 2"),
+    ("the same at handover", |_| {}, handover, Status::Pass, Reason::Passed, "2 plans checked"),
     (
         "k3s without the upgrade controller",
         |w| {
@@ -106,7 +106,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "no upgrade plan is at work, no chart",
+        "no upgrade or chart installation is in progress",
     ),
     (
         "neither",
@@ -125,10 +125,10 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "no upgrade plan",
+        "no upgrade or chart installation",
     ),
     (
-        "somebody else's Job runs",
+        "an unrelated Job is running",
         |w| {
             let mut other = job("ci", "nightly-28401", json!({"app": "nightly"}));
             other["status"] = json!({"active": 3});
@@ -137,10 +137,10 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2",
+        "2 plans checked",
     ),
     (
-        "a chart that failed for good",
+        "a chart Job that failed permanently",
         |w| {
             w.named(SourceId::Jobs, "helm-install-traefik")["status"] =
                 json!({"failed": 1, "conditions": [{"type": "Failed", "status": "True"}]});
@@ -148,7 +148,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2",
+        "2 plans checked",
     ),
     (
         "a suspended Job of a chart",
@@ -160,10 +160,10 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2",
+        "2 plans checked",
     ),
     (
-        "a plan that is switched off (concurrency 0)",
+        "a disabled plan (concurrency 0)",
         |w| {
             complete(w, "False", "", "");
             drop(server(w)["spec"].as_object_mut().expect("an object").remove("concurrency"));
@@ -171,15 +171,15 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2",
+        "2 plans checked",
     ),
     (
-        "a release before condition Complete",
+        "an older release without the Complete condition",
         |w| drop(server(w)["status"]["conditions"].as_array_mut().expect("a list").pop()),
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2",
+        "2 plans checked",
     ),
     (
         "a plan whose list of nodes is written as null",
@@ -187,7 +187,7 @@ const HEALTHY: &[Row] = &[
         start,
         Status::Pass,
         Reason::Passed,
-        "none of 2",
+        "2 plans checked",
     ),
     (
         "a plan that waits for its own window",
@@ -201,23 +201,23 @@ const HEALTHY: &[Row] = &[
 
 const UNHEALTHY: &[Row] = &[
     (
-        "B81: a plan is at work on another node",
+        "a plan is upgrading another node",
         |w| applying(w, &["worker3"]),
         start,
         Status::Block,
         Reason::UpgradeApplying,
-        "upgrade plan system-upgrade/server is at work on worker3 (SyncJob)",
+        "upgrade plan system-upgrade/server is upgrading worker3 (SyncJob)",
     ),
     (
-        "B81: a plan is at work on the target",
+        "a plan is upgrading the target",
         |w| applying(w, &["worker2"]),
         handover,
         Status::Block,
         Reason::UpgradeApplying,
-        "is at work on worker2",
+        "is upgrading worker2",
     ),
     (
-        "a plan at work and its Job are told once",
+        "a plan and its Job are reported once",
         |w| {
             applying(w, &["worker1", "worker3"]);
             run(w, "apply-server-on-worker3-with-5f0c");
@@ -225,10 +225,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::UpgradeApplying,
-        "is at work on worker1, worker3 (SyncJob)",
+        "is upgrading worker1, worker3 (SyncJob)",
     ),
     (
-        "a Job failed, and the plan waits for somebody",
+        "a Job failed and the plan is stuck",
         |w| {
             applying(w, &["worker3"]);
             complete(
@@ -241,15 +241,15 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::UpgradeApplying,
-        "is at work on worker3 (Job system-upgrade/apply-server failed on Node worker3: DeadlineExceeded)",
+        "is upgrading worker3 (Job system-upgrade/apply-server failed on Node worker3: DeadlineExceeded)",
     ),
     (
-        "the Job of a plan that says nothing of it",
+        "a Job that its plan does not list",
         |w| run(w, "apply-server-on-worker3-with-5f0c"),
         start,
         Status::Block,
         Reason::UpgradeApplying,
-        "Job system-upgrade/apply-server-on-worker3-with-5f0c of upgrade plan server is at work on worker3",
+        "Job system-upgrade/apply-server-on-worker3-with-5f0c of upgrade plan server is upgrading worker3",
     ),
     (
         "the Job of a plan that is gone",
@@ -260,10 +260,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::UpgradeApplying,
-        "of upgrade plan server is at work on worker3",
+        "of upgrade plan server is upgrading worker3",
     ),
     (
-        "a plan of the same name in another namespace says nothing of the Job",
+        "a plan of the same name in another namespace does not own the Job",
         |w| {
             applying(w, &["worker3"]);
             server(w)["metadata"]["namespace"] = json!("other");
@@ -281,10 +281,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Block,
         Reason::HelmJobRunning,
-        "Job kube-system/helm-install-traefik is at work on chart traefik",
+        "Job kube-system/helm-install-traefik is running for chart traefik",
     ),
     (
-        "a chart is being deleted, by the name of its Job alone",
+        "a chart deletion, detected by the Job name",
         |w| {
             let mut helm = job("kube-system", "helm-delete-old", json!({}));
             helm["status"] = json!({"active": 1});
@@ -293,22 +293,21 @@ const UNHEALTHY: &[Row] = &[
         handover,
         Status::Block,
         Reason::HelmJobRunning,
-        "Job kube-system/helm-delete-old is at work on chart old",
+        "Job kube-system/helm-delete-old is running for chart old",
     ),
     (
-        "a chart's Job between two tries",
+        "a chart Job between retries",
         |w| w.named(SourceId::Jobs, "helm-install-traefik")["status"] = json!({"failed": 12}),
         start,
         Status::Block,
         Reason::HelmJobRunning,
-        "is at work on chart traefik",
+        "is running for chart traefik",
     ),
 ];
 
-/// What is unknown rather than blocked.
 const UNKNOWN: &[Row] = &[
     (
-        "a plan that its controller has not looked at",
+        "a plan without a status",
         |w| drop(server(w).as_object_mut().expect("an object").remove("status")),
         start,
         Status::Unknown,
@@ -316,7 +315,7 @@ const UNKNOWN: &[Row] = &[
         "Plan system-upgrade/server: status is missing",
     ),
     (
-        "a Job that cannot be understood",
+        "a malformed Job",
         |w| w.named(SourceId::Jobs, "helm-install-traefik")["spec"]["suspend"] = json!("no"),
         handover,
         Status::Unknown,
@@ -336,15 +335,15 @@ fn reports_the_start_time() {
         let row = UNHEALTHY.iter().find(|one| one.0 == row).expect("a row");
         TABLE.case(row).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs())
     };
-    assert_eq!(since("B81: a plan is at work on another node"), Some(300), "of condition Complete");
-    assert_eq!(since("a chart is being installed"), Some(600), "of the Job's start");
+    assert_eq!(since("a plan is upgrading another node"), Some(300), "from the Complete condition");
+    assert_eq!(since("a chart is being installed"), Some(600), "from the Job's start time");
 }
 
-/// What may go without a stop: the end of what was done, and why that is right.
+/// Mutations that may unblock the gate: the suffix of the description, and the justification.
 const ALLOWED: &[(&str, &str)] = &[
-    ("server: status.applying deleted", "the API leaves the empty list out; the Job of a node at work is read as well"),
+    ("server: status.applying deleted", "the API omits an empty list; the Jobs are checked too"),
     ("server: status.applying nulled", "the same"),
-    ("server: status.applying.0 deleted", "then it is at work on no node"),
+    ("server: status.applying.0 deleted", "the plan is not upgrading any node"),
     ("worker3-with-5f0c: metadata.labels deleted", "a Job without the labels is not the controller's"),
     ("worker3-with-5f0c: metadata.labels nulled", "the same"),
 ];
@@ -364,7 +363,7 @@ fn unreadable_source_is_unknown() {
         case.facts.jobs = failed(*kind);
         assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "jobs {kind}");
     }
-    // A chart at work is told although nothing is known of plans, and blocks.
+    // A running chart Job blocks even if Plans are unreadable.
     let mut world = idle();
     run(&mut world, "helm-install-traefik");
     let mut case = world.case();

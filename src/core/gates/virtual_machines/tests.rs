@@ -1,4 +1,4 @@
-//! The table of gate `virtual-machines`.
+//! Tests for gate `virtual-machines`.
 
 use serde_json::{Value, json};
 
@@ -80,7 +80,7 @@ const TABLE: Table = Table(&GATE, kubevirt);
 const PASS: Status = Status::Pass;
 const WARN: Status = Status::Warn;
 const BLOCK: Status = Status::Block;
-const CAN_MIGRATE: &str = "all 1 virtual machines on worker2 can move";
+const CAN_MIGRATE: &str = "1 virtual machine on worker2 can migrate";
 
 const HEALTHY: &[Row] = &[
     ("it can move", |_| {}, start, PASS, Reason::Passed, CAN_MIGRATE),
@@ -119,14 +119,21 @@ const HEALTHY: &[Row] = &[
         CAN_MIGRATE,
     ),
     (
-        "LiveMigrateIfPossible, and it is",
+        "LiveMigrateIfPossible and migratable",
         |w| strategy(w, "LiveMigrateIfPossible"),
         start,
         PASS,
         Reason::Passed,
         CAN_MIGRATE,
     ),
-    ("the cluster says LiveMigrate", |w| default_strategy(w, "LiveMigrate"), start, PASS, Reason::Passed, CAN_MIGRATE),
+    (
+        "the cluster default is LiveMigrate",
+        |w| default_strategy(w, "LiveMigrate"),
+        start,
+        PASS,
+        Reason::Passed,
+        CAN_MIGRATE,
+    ),
     ("one node is enough to take it", |w| label(w, "worker1", "false"), start, PASS, Reason::Passed, CAN_MIGRATE),
     (
         "none on the target",
@@ -176,22 +183,22 @@ const HEALTHY: &[Row] = &[
         |c| c.strategy = Strategy::CordonOnly,
         Status::NotApplicable,
         Reason::Passed,
-        "cordon-only evicts no pod, so every virtual machine stays",
+        "cordon-only evicts no pods, so virtual machines are not moved",
     ),
 ];
 
 const UNHEALTHY: &[Row] = &[
     (
-        "it should move and cannot",
+        "it must migrate but cannot",
         cannot_migrate,
         start,
         BLOCK,
         Reason::VirtualMachineCannotMove,
-        "virtual machine vms/web cannot leave worker2: it may only leave running (evictionStrategy is LiveMigrate), and \
-         LiveMigratable is False (DisksNotLiveMigratable)",
+        "virtual machine vms/web cannot leave worker2: evictionStrategy is LiveMigrate, but LiveMigratable is \
+         False (DisksNotLiveMigratable)",
     ),
     (
-        "nobody says whether it can",
+        "no LiveMigratable condition",
         |w| web(w)["status"]["conditions"] = json!([]),
         start,
         BLOCK,
@@ -199,7 +206,7 @@ const UNHEALTHY: &[Row] = &[
         "LiveMigratable is missing",
     ),
     (
-        "the cluster says LiveMigrate, and it cannot",
+        "the cluster default is LiveMigrate but it cannot migrate",
         |w| {
             default_strategy(w, "LiveMigrate");
             cannot_migrate(w);
@@ -218,15 +225,15 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::VirtualMachineCannotMove,
-        "virtual machine vms/web cannot leave worker2: no other Ready, schedulable node takes virtual machines",
+        "virtual machine vms/web cannot leave worker2: no other Ready, schedulable node accepts virtual machines",
     ),
     (
-        "it is asked to move",
+        "a migration is pending",
         |w| w.of(SourceId::VirtualMachineMigrations).push(migration("go", "web", "")),
         start,
         BLOCK,
         Reason::VirtualMachineMigrating,
-        "virtual machine vms/web is being moved (new): KubeVirt refuses its eviction meanwhile",
+        "virtual machine vms/web is migrating (new); KubeVirt rejects its eviction until the migration ends",
     ),
     (
         "it is being moved",
@@ -234,10 +241,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::VirtualMachineMigrating,
-        "virtual machine vms/web is being moved (worker3)",
+        "virtual machine vms/web is migrating (worker3)",
     ),
     (
-        "it comes here",
+        "it is migrating to the target",
         |w| {
             web(w)["status"]["nodeName"] = json!("worker3");
             moving(w, "worker2");
@@ -245,7 +252,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         BLOCK,
         Reason::VirtualMachineMigrating,
-        "virtual machine vms/web is being moved (worker2)",
+        "virtual machine vms/web is migrating (worker2)",
     ),
     (
         "it starts",
@@ -256,12 +263,12 @@ const UNHEALTHY: &[Row] = &[
         "virtual machine vms/web is starting on worker2",
     ),
     (
-        "it ends",
+        "it is terminating",
         |w| web(w)["metadata"]["deletionTimestamp"] = json!(ago(5)),
         start,
         BLOCK,
         Reason::VirtualMachineInTransition,
-        "virtual machine vms/web is ending on worker2",
+        "virtual machine vms/web is terminating on worker2",
     ),
     (
         "the drain stops it",
@@ -269,7 +276,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         WARN,
         Reason::VirtualMachineStops,
-        "virtual machine vms/web is stopped when worker2 is drained (evictionStrategy is None)",
+        "virtual machine vms/web will be stopped when worker2 is drained (evictionStrategy is None)",
     ),
     (
         "the drain stops it, by the cluster's default",
@@ -277,10 +284,10 @@ const UNHEALTHY: &[Row] = &[
         start,
         WARN,
         Reason::VirtualMachineStops,
-        "virtual machine vms/web is stopped when worker2 is drained (evictionStrategy is None)",
+        "virtual machine vms/web will be stopped when worker2 is drained (evictionStrategy is None)",
     ),
     (
-        "it would move and cannot, which is allowed",
+        "LiveMigrateIfPossible and not migratable",
         |w| {
             strategy(w, "LiveMigrateIfPossible");
             cannot_migrate(w);
@@ -288,26 +295,26 @@ const UNHEALTHY: &[Row] = &[
         start,
         WARN,
         Reason::VirtualMachineStops,
-        "is stopped when worker2 is drained (evictionStrategy is LiveMigrateIfPossible)",
+        "will be stopped when worker2 is drained (evictionStrategy is LiveMigrateIfPossible)",
     ),
     (
-        "something else moves it",
+        "an external controller moves it",
         |w| strategy(w, "External"),
         start,
         WARN,
         Reason::VirtualMachineMovedByOthers,
-        "virtual machine vms/web leaves worker2 only when something else moves it (External)",
+        "virtual machine vms/web must be moved off worker2 by an external controller (evictionStrategy is External)",
     ),
     (
-        "a strategy of a younger release",
+        "a strategy from a newer release",
         |w| strategy(w, "Teleport"),
         start,
         Status::Unknown,
         Reason::ObservationMalformed,
-        "virtual machine vms/web has evictionStrategy `Teleport`, which this version does not know",
+        "virtual machine vms/web has unrecognized evictionStrategy `Teleport`",
     ),
     (
-        "nothing says what counts",
+        "no KubeVirt object",
         |w| {
             default_strategy(w, "LiveMigrate");
             w.of(SourceId::KubeVirts).clear();
@@ -315,7 +322,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Status::Unknown,
         Reason::ObservationMalformed,
-        "there are virtual machines, and 0 KubeVirts that say what an eviction does to them",
+        "cannot determine the default eviction strategy: expected 1 KubeVirt object, found 0",
     ),
     (
         "handover: it is still here",
@@ -334,7 +341,7 @@ const UNHEALTHY: &[Row] = &[
         handover,
         BLOCK,
         Reason::VirtualMachineMigrating,
-        "virtual machine vms/web is being moved to worker2",
+        "virtual machine vms/web is migrating to worker2",
     ),
 ];
 
@@ -354,7 +361,7 @@ fn evaluates_virtual_machines() {
     assert_eq!((absent.status, absent.reason), (Status::NotApplicable, Reason::NotInstalled));
 }
 
-/// What may go without a stop: how what was done ends, and why that is right.
+/// Mutations that may unblock the gate: the suffix of the description, and the justification.
 const ALLOWED: &[(&str, &str)] = &[
     ("spec.evictionStrategy deleted", "unset means the cluster's strategy, and that is None here"),
     ("spec.evictionStrategy nulled", "unset means the cluster's strategy, and that is None here"),
@@ -362,14 +369,14 @@ const ALLOWED: &[(&str, &str)] = &[
     ("spec.configuration nulled", "unset means None"),
     ("spec.configuration.evictionStrategy deleted", "unset means None"),
     ("spec.configuration.evictionStrategy nulled", "unset means None"),
-    ("spec.unschedulable deleted", "the API leaves false out"),
-    ("spec.unschedulable nulled", "the API leaves false out"),
+    ("spec.unschedulable deleted", "the API omits false"),
+    ("spec.unschedulable nulled", "the API omits false"),
     ("web: metadata.deletionTimestamp deleted", "it is not being deleted"),
     ("web: metadata.deletionTimestamp nulled", "it is not being deleted"),
     ("status.migrationState deleted", "it was never moved"),
     ("status.migrationState nulled", "it was never moved"),
-    ("status.migrationState.targetNode deleted", "no node of its own is known yet, so that it does not come here"),
-    ("status.migrationState.targetNode nulled", "no node of its own is known yet, so that it does not come here"),
+    ("status.migrationState.targetNode deleted", "the migration has no target node yet"),
+    ("status.migrationState.targetNode nulled", "the migration has no target node yet"),
 ];
 
 #[test]

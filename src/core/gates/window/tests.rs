@@ -1,4 +1,4 @@
-//! The table of gate `window`.
+//! Tests for gate `window`.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ fn case(text: &str) -> Case {
     case
 }
 
-/// A run that began in an opening whose hard stop is so many seconds away.
+/// A run whose hard stop is `stop` seconds from now.
 fn run(case: Case, stop: Option<i64>) -> Case {
     let mut case = Case { moment: Moment::Cordoned, ..case.with_run() };
     if let (Some(run), Some(stop)) = (&mut case.run, stop) {
@@ -45,7 +45,7 @@ fn observe(mut case: Case) -> Case {
     case
 }
 
-/// The nodes whose runs began in these openings.
+/// Adds a finished run for each pair of node and window occurrence.
 fn with_runs(mut case: Case, runs: &[(&str, &str)]) -> Case {
     let record = |(index, (node, opening)): (usize, &(&str, &str))| {
         json!({
@@ -59,10 +59,10 @@ fn with_runs(mut case: Case, runs: &[(&str, &str)]) -> Case {
     case
 }
 
-/// The same, and one of them says this besides.
+/// Adds one run whose status is overlaid with `status`.
 fn with_run_status(mut case: Case, node: &str, opening: &str, status: &Value) -> Case {
     let mut record = json!({
-        "metadata": {"name": "told"},
+        "metadata": {"name": "run-1"},
         "spec": {"nodeName": node},
         "status": {"phase": "Succeeded", "window": {"opening": opening, "endsAt": "2026-11-30T02:30:00Z"}},
     });
@@ -73,7 +73,7 @@ fn with_run_status(mut case: Case, node: &str, opening: &str, status: &Value) ->
     limit(case, 3)
 }
 
-/// Leases of the three nodes, renewed so many seconds ago.
+/// Sets the ages of the three node Leases, in seconds.
 fn renewed(mut case: Case, ages: [i64; 3]) -> Case {
     let leases: Vec<Value> = NODES.iter().zip(ages).map(|(name, age)| node_lease(name, age)).collect();
     case.facts.leases = known(&leases);
@@ -110,7 +110,8 @@ fn evaluates_windows() {
             case(OPEN),
             Pass,
             Passed,
-            "window nightly is open since Sun 2026-11-29 23:30 CET (2026-11-29T22:30Z), for starts until Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), hard stop Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)",
+            "window nightly has been open since Sun 2026-11-29 23:30 CET (2026-11-29T22:30Z); latest start Mon \
+             2026-11-30 03:00 CET (2026-11-30T02:00Z), hard stop Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)",
         ),
         (
             "closed",
@@ -120,26 +121,21 @@ fn evaluates_windows() {
             "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); nightly opens Sun 2026-12-06 23:30 CET (2026-12-06T22:30Z)",
         ),
         ("closed in observe", observe(case(OVER)), Block, OutsideWindow, "no window is open"),
+        ("closed, manual run", manual(case(OVER)), NotApplicable, Passed, "windows do not apply to manual runs"),
         (
-            "closed, by hand",
-            manual(case(OVER)),
-            NotApplicable,
-            Passed,
-            "a person asks: windows bind unattended runs only",
-        ),
-        (
-            "room to the second",
+            "exactly enough time left",
             case(JUST),
             Pass,
             Passed,
-            "window nightly is open since Mon 2026-11-30 00:30 UTC, for starts until Mon 2026-11-30 01:00 UTC",
+            "window nightly has been open since Mon 2026-11-30 00:30 UTC; latest start Mon 2026-11-30 01:00 UTC",
         ),
         (
             "too short",
             case(SHORT),
             Block,
             WindowTooShort,
-            "window nightly closes Mon 2026-11-30 01:29 UTC, in 1740 s, and a run is expected to take 1800 s: the latest start was Mon 2026-11-30 00:59 UTC",
+            "window nightly closes Mon 2026-11-30 01:29 UTC, in 29m, but a run is expected to take 30m; the \
+             latest start was Mon 2026-11-30 00:59 UTC",
         ),
         ("no window", case(NONE), Block, NoWindowConfigured, "no window is configured"),
         (
@@ -149,39 +145,46 @@ fn evaluates_windows() {
             NoWindowConfigured,
             "no window is configured",
         ),
-        ("no window, a look in observe", observe(case(NONE)), Warn, NoWindowConfigured, "no window is configured"),
-        ("no window, by hand", manual(case(NONE)), NotApplicable, Passed, "a person asks"),
-        // How many were begun.
+        ("no window, a check in observe", observe(case(NONE)), Warn, NoWindowConfigured, "no window is configured"),
+        ("no window, manual run", manual(case(NONE)), NotApplicable, Passed, "windows do not apply"),
+        // The node limit.
         (
-            "one was begun",
+            "one node started",
             with_runs(case(OPEN), &[("worker1", here)]),
             Block,
             WindowFull,
-            "1 of 1 nodes were begun in nightly-2026-11-29: worker1",
+            "1 node already started in window nightly-2026-11-29 (limit 1): worker1",
         ),
         (
-            "in another opening",
+            "in another occurrence",
             with_runs(case(OPEN), &[("worker1", "nightly-2026-11-22")]),
             Pass,
             Passed,
-            "window nightly is open",
+            "window nightly has been open",
         ),
-        ("two may", limit(with_runs(case(OPEN), &[("worker1", here)]), 2), Pass, Passed, "window nightly is open"),
+        (
+            "a limit of two",
+            limit(with_runs(case(OPEN), &[("worker1", here)]), 2),
+            Pass,
+            Passed,
+            "window nightly has been open",
+        ),
         ("one twice", limit(with_runs(case(OPEN), &[("worker1", here), ("worker1", here)]), 2), Pass, Passed, "window"),
         (
-            "two did",
+            "two nodes started",
             limit(with_runs(case(OPEN), &[("worker3", here), ("worker1", here)]), 2),
             Block,
             WindowFull,
-            "2 of 2 nodes were begun in nightly-2026-11-29: worker1, worker3",
+            "2 nodes already started in window nightly-2026-11-29 (limit 2): worker1, worker3",
         ),
-        // What came of them.
+        // Outcomes of earlier runs.
         (
             "one failed",
             with_run_status(case(OPEN), "worker1", here, &json!({"phase": "Failed", "outcome": "DrainDeadline"})),
             Block,
             WindowStopped,
-            "Maintenance told of nightly-2026-11-29 on worker1 is or was Failed (DrainDeadline): nobody else starts in this window",
+            "Maintenance run-1 on worker1 was Failed (DrainDeadline) in window nightly-2026-11-29; no other run \
+             starts in this window",
         ),
         (
             "one is held",
@@ -193,35 +196,36 @@ fn evaluates_windows() {
             ),
             Block,
             WindowStopped,
-            "Maintenance told of nightly-2026-11-29 on worker1 is or was Held (NodeNotBack)",
+            "Maintenance run-1 on worker1 was Held (NodeNotBack) in window nightly-2026-11-29",
         ),
         (
-            "one was held and went on by itself",
+            "one was Held and resumed by itself",
             with_run_status(case(OPEN), "worker1", here, &json!({"heldAt": "2026-11-30T00:50:00Z"})),
             Block,
             WindowStopped,
-            "Maintenance told of nightly-2026-11-29 on worker1 is or was held for a while",
+            "Maintenance run-1 on worker1 was Held earlier in window nightly-2026-11-29",
         ),
         (
             "one failed in another window",
             with_run_status(case(OPEN), "worker1", "nightly-2026-11-22", &json!({"phase": "Failed"})),
             Pass,
             Passed,
-            "window nightly is open",
+            "window nightly has been open",
         ),
         (
-            "this node was tried and called off",
+            "this node's run was canceled",
             with_run_status(case(OPEN), "worker2", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
             Block,
             WindowTried,
-            "Maintenance told of nightly-2026-11-29 ended without success (Cancelled): the next try is the next window",
+            "Maintenance run-1 was canceled in window nightly-2026-11-29 (Cancelled); the next attempt is in \
+             the next window",
         ),
         (
-            "another node was called off",
+            "another node's run was canceled",
             with_run_status(case(OPEN), "worker1", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
             Pass,
             Passed,
-            "window nightly is open",
+            "window nightly has been open",
         ),
         // The hard stop.
         (
@@ -236,36 +240,36 @@ fn evaluates_windows() {
             run(case(OPEN), Some(0)),
             Block,
             OutsideWindow,
-            "the window nightly-2026-11-29 closed Mon 2026-11-30 02:00 CET (2026-11-30T01:00Z)",
+            "window nightly-2026-11-29 closed Mon 2026-11-30 02:00 CET (2026-11-30T01:00Z)",
         ),
         (
-            "the frozen one counts, not another opening",
+            "the recorded hard stop applies in a later occurrence",
             run(case(OPEN), Some(-86_400)),
             Block,
             OutsideWindow,
-            "the window nightly-2026-11-29 closed Sun",
+            "window nightly-2026-11-29 closed Sun",
         ),
         (
-            "nor a configuration without windows",
+            "the recorded hard stop applies without configured windows",
             run(case(NONE), Some(60)),
             Pass,
             Passed,
             "the hard stop of nightly-2026-11-29 is Mon 2026-11-30 01:01 UTC",
         ),
         (
-            "no room is asked, nor others",
+            "time left and the node limit are not checked after the start",
             run(with_runs(case(SHORT), &[("worker1", "nightly-2026-11-30")]), Some(60)),
             Pass,
             Passed,
             "the hard stop",
         ),
-        ("lost, and open", run(case(SHORT), None), Pass, Passed, "window nightly is open"),
-        ("lost, and closed", run(case(OVER), None), Block, OutsideWindow, "no window is open"),
-        ("a person's run", manual(run(case(OVER), None)), NotApplicable, Passed, "a person asks"),
+        ("no recorded hard stop, open", run(case(SHORT), None), Pass, Passed, "window nightly has been open"),
+        ("no recorded hard stop, closed", run(case(OVER), None), Block, OutsideWindow, "no window is open"),
+        ("a manual run", manual(run(case(OVER), None)), NotApplicable, Passed, "windows do not apply"),
         // Clocks.
         ("healthy Leases", renewed(case(OPEN), [0, 40, 100]), Pass, Passed, "window"),
         ("some ahead, within a minute", renewed(case(OPEN), [-60, -60, -60]), Pass, Passed, "window"),
-        ("one ahead is that node's", renewed(case(OPEN), [-61, 0, 0]), Pass, Passed, "window"),
+        ("a single node ahead is ignored", renewed(case(OPEN), [-61, 0, 0]), Pass, Passed, "window"),
         (
             "most ahead",
             renewed(case(OPEN), [-61, -300, 0]),
@@ -282,21 +286,21 @@ fn evaluates_windows() {
         ),
         ("one fresh clears it", renewed(case(OPEN), [100, 200, 300]), Pass, Passed, "window"),
         (
-            "a node that is down says nothing",
+            "a node that is down is ignored",
             not_ready(renewed(case(OPEN), [0, 400, 400]), &["worker2", "worker3"]),
             Pass,
             Passed,
             "window",
         ),
         (
-            "nobody to compare with",
+            "no node to compare with",
             not_ready(case(OPEN), &NODES),
             Unknown,
             ClockSkew,
             "whether our clock is right cannot be told: no Ready node renews a Lease",
         ),
         (
-            "outside wins, and the clock is told",
+            "a closed window takes precedence over clock skew",
             renewed(case(OVER), [200, 200, 200]),
             Block,
             OutsideWindow,
@@ -309,7 +313,13 @@ fn evaluates_windows() {
             ClockSkew,
             "our clock is ahead",
         ),
-        ("a person's clock", manual(renewed(case(OPEN), [200, 200, 200])), NotApplicable, Passed, "a person asks"),
+        (
+            "clock skew in a manual run",
+            manual(renewed(case(OPEN), [200, 200, 200])),
+            NotApplicable,
+            Passed,
+            "windows do not apply",
+        ),
     ];
     for (name, case, status, reason, expected) in rows {
         let finding = case.evaluate(&GATE);
@@ -324,7 +334,7 @@ fn unreadable_hard_stop_blocks() {
     case.run.as_mut().and_then(|run| run.hard_stop.as_mut()).expect("a stop").at = None;
     let finding = case.evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Status::Block, Reason::OutsideWindow));
-    assert_eq!(finding.message, "when the window nightly-2026-11-29 closes cannot be read from the record");
+    assert_eq!(finding.message, "cannot read the end of window nightly-2026-11-29 from the Maintenance status");
 }
 
 #[test]
@@ -344,7 +354,7 @@ fn corrupt_fields_never_unblock() {
         case.facts.maintenances = known(std::slice::from_ref(record));
         case.evaluate(&GATE)
     };
-    // Without the word the run began in no window: that is what a person's record looks like.
+    // Without this field the run belongs to no window, like a manual run.
     let allowed = [
         "/status deleted",
         "/status nulled",

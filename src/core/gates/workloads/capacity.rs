@@ -1,4 +1,4 @@
-//! Whether the node's pods fit on the others: an estimate by requests, node selectors and taints.
+//! Estimates whether the node's pods fit on the other nodes, using requests, node selectors and taints.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,8 +10,8 @@ use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Node, Pod, PodRequirements, Resources, Taint};
 
-/// Places the pods, the largest first and each where it leaves least, and tells those that are left over. None where it
-/// cannot be counted.
+/// Places the pods by best fit, largest first, and warns about those that do not fit. Returns `None` if capacity cannot
+/// be computed.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: Vec<&Pod>) -> Option<()> {
     let to_place = moving.into_iter().filter(|pod| needs_capacity(pod));
     let mut to_place: Vec<(&Pod, &PodRequirements)> =
@@ -28,14 +28,14 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving:
             continue;
         }
         let name = pod.metadata.full_name();
-        let message = format!("pod {name} ({}) has room on no other node", demand.requests);
-        let evidence = Evidence::new(format!("Pod {name}"), "other nodes with room for it", "0", ">= 1");
+        let message = format!("pod {name} ({}) does not fit on any other node", demand.requests);
+        let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough capacity", "0", ">= 1");
         draft.warn(Reason::NoRoomElsewhere, message, evidence);
     }
     Some(())
 }
 
-/// The other nodes that take pods, with what nobody has requested of them.
+/// The other Ready, schedulable nodes with their unrequested resources.
 fn free_capacity<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,

@@ -1,4 +1,4 @@
-//! What the cluster lacks while the node's pods are away. All of it only warns.
+//! Warnings about what is unavailable while the node's pods are evicted.
 
 #[cfg(test)]
 mod tests;
@@ -13,13 +13,13 @@ use crate::config::Then;
 use crate::drain::DrainView;
 use crate::facts::{Listed, Node, Pod};
 
-/// Tells it all. False where room was in question and could not be counted.
+/// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
     let target_pods: Vec<&Pod> = view.entries.iter().map(|entry| entry.pod).collect();
     webhooks(draft, input, &target_pods);
     identity_providers(draft, input, &target_pods);
     jobs(draft, input, view);
-    // What names this node itself is told by the drain's plan.
+    // The drain plan already reports pods that are pinned to this node.
     let can_move = |pod: &&Pod| {
         pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != input.target)
     };
@@ -28,8 +28,8 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
     capacity::check(draft, input, moving).is_some()
 }
 
-/// A whole list, or a warning that there is none: as under policy `warn`, not knowing weighs no more than knowing the
-/// worst would.
+/// Reads a complete list, or adds a warning. As with policy `warn`, an unknown is no more severe than the worst known
+/// result.
 pub(super) fn read_or_warn<'a, T>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
@@ -53,7 +53,7 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[
     }
     let validating = read_or_warn(draft, input, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
     let mutating = read_or_warn(draft, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
-    // One Service often serves many webhooks, and is told once.
+    // A Service often backs many webhooks. Report it once.
     let mut services = BTreeMap::new();
     for webhook in validating.into_iter().chain(mutating).flatten().flat_map(|one| &one.fail_closed) {
         if target_pods.iter().any(|pod| pod.metadata.namespace == webhook.namespace) {
@@ -94,8 +94,10 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, targe
             let stays = |one: &&Pod| one.metadata.namespace == *namespace && one.node_name.as_deref() != Some(target);
             if !all.iter().filter(serves).any(stays) {
                 let name = pod.metadata.full_name();
-                let message =
-                    format!("identity provider {name} has no Ready replica outside {target}: logins fail meanwhile");
+                let message = format!(
+                    "identity provider {name} has no Ready replica outside {target}; logins will fail \
+                         during the maintenance"
+                );
                 let evidence =
                     Evidence::new(format!("Pod {name}"), format!("Ready replicas outside {target}"), "0", ">= 1");
                 draft.warn(Reason::IdentityProviderOnlyOnTarget, message, evidence);
@@ -110,8 +112,10 @@ fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
         let selected =
             input.settings.workloads.jobs.iter().any(|labels| labels.selector().matches(&pod.metadata.labels));
         if selected && !pod.is_finished() && !pod.is_terminating() {
-            let message =
-                format!("Job {}/{} runs on {} and would be cut short", pod.metadata.namespace, job.name, input.target);
+            let message = format!(
+                "Job {}/{} is running on {} and would be interrupted",
+                pod.metadata.namespace, job.name, input.target
+            );
             let evidence =
                 Evidence::new(format!("Pod {}", pod.metadata.full_name()), "status.phase", &pod.phase, "Succeeded");
             draft.warn(Reason::JobRunningOnTarget, message, evidence);
@@ -119,7 +123,7 @@ fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     }
 }
 
-/// Tells the pods whose volume no other node can mount, and takes them out of those that move.
+/// Warns about pods with a volume that no other node can mount, and removes them from `moving`.
 fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &mut Vec<&Pod>) {
     let (facts, target) = (input.facts, input.target);
     if moving.iter().all(|pod| pod.placement.claims.is_empty()) {
@@ -139,12 +143,12 @@ fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &m
         };
         for pod in moving.extract_if(.., is_pinned) {
             let name = pod.metadata.full_name();
-            let message = format!("{name} has the local volume {claim}: it comes back with the node");
+            let message = format!("{name} uses local volume {claim} and will be unavailable until the node returns");
             let evidence = Evidence::new(
                 format!("PersistentVolume {}", volume.name),
                 "spec.nodeAffinity",
                 target,
-                "another node, too",
+                "at least one other node",
             );
             draft.warn(Reason::PodPinnedToNode, message, evidence);
         }

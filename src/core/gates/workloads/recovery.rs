@@ -1,7 +1,7 @@
-//! The workloads that a run disrupts must get their Ready pods back.
+//! Checks that the workloads that a run disrupts get their Ready pods back.
 //!
-//! Pods are counted directly. That works for any controller, and a controller's status is stale while the controller
-//! manager is down. The ReplicaSets of one Deployment count together, so a rollout during the run changes nothing.
+//! Pods are counted directly. This works for any controller, and a controller's status is stale while the controller
+//! manager is down. The ReplicaSets of one Deployment are counted together, so a rollout during the run has no effect.
 
 #[cfg(test)]
 mod tests;
@@ -15,17 +15,17 @@ use crate::gates::support::listing::read_built_in;
 use crate::gates::{Draft, GateInput};
 use crate::text::excerpt;
 
-/// What a run reads to record its workloads and to check them. The records name the namespaces to list.
+/// The sources needed to record and check a run's workloads. The Maintenances supply the namespaces to list.
 pub(crate) const READS: [SourceId; 4] =
     [SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets, SourceId::Maintenances];
 
-/// Kinds that do not exist, or want no pod, if no ReplicaSet or StatefulSet asks for one.
+/// Kinds whose desired count is zero if no matching ReplicaSet or StatefulSet exists.
 const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
 
 /// Namespace, kind and name of a controller.
 type Key<'a> = (&'a str, &'a str, &'a str);
 
-/// A workload as it is now.
+/// The current state of a workload.
 #[derive(Default)]
 struct Workload<'a> {
     pods: Vec<&'a Pod>,
@@ -49,7 +49,7 @@ impl Workload<'_> {
     }
 }
 
-/// Whether a controller is expected to keep a pod like this one running. DaemonSet pods have a check of their own.
+/// Whether a controller is expected to keep such a pod running. DaemonSet pods are checked separately.
 pub(in crate::gates) fn is_replaced(pod: &Pod) -> bool {
     match pod.controller.as_ref().map(|owner| owner.kind.as_str()) {
         None | Some("DaemonSet" | "Node") => false,
@@ -69,7 +69,7 @@ const fn desired(controller: &Metadata, replicas: i64) -> i64 {
     if controller.deletion_timestamp.is_some() { 0 } else { replicas }
 }
 
-/// All workloads. None, with an unknown in the draft, if a list is incomplete.
+/// Reads all workloads. If a list is incomplete, records an unknown in the draft and returns `None`.
 fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let facts = input.facts;
     let pods = read_built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
@@ -122,7 +122,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, Str
         .collect())
 }
 
-/// Blocks for each recorded workload with fewer Ready pods than it had, unless it wants fewer now.
+/// Blocks for each recorded workload that has fewer Ready pods than before, unless it was scaled down.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
     let Some(mut workloads) = read(draft, input) else { return };

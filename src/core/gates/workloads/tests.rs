@@ -1,4 +1,4 @@
-//! The tables of gate `workloads`.
+//! Tests for gate `workloads`.
 
 use serde_json::json;
 
@@ -10,7 +10,7 @@ use super::{GATE, daemon_sets_of};
 use crate::api::{Action, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
 
-/// A Deployment's pod and an agent's on the node.
+/// A target node with one Deployment pod and one DaemonSet pod.
 fn world() -> World {
     let mut world = World::healthy();
     *world.of(SourceId::TargetPods) = vec![pod("web-a"), daemon("agent-a", "agent")];
@@ -56,7 +56,7 @@ fn verify(case: &mut Case) {
 #[test]
 fn blocks_when_a_pod_would_be_lost() {
     check(&[
-        ("a Deployment's pod", unchanged, start, Status::Pass, Reason::Passed, "no pod of worker2 would be lost"),
+        ("a Deployment's pod", unchanged, start, Status::Pass, Reason::Passed, "no pod on worker2 would be lost"),
         (
             "bare",
             bare,
@@ -66,7 +66,7 @@ fn blocks_when_a_pod_would_be_lost() {
             "pod shop/web-a has no controller, so nothing would bring it back; delete it, or let it go: kubectl -n shop annotate pod web-a maint.dev/evict=true",
         ),
         (
-            "bare, and let go",
+            "bare, with eviction allowed",
             |w| {
                 bare(w);
                 w.named(SourceId::TargetPods, "web-a")["metadata"]["annotations"] = json!({"maint.dev/evict": "true"});
@@ -74,7 +74,7 @@ fn blocks_when_a_pod_would_be_lost() {
             start,
             Status::Pass,
             Reason::Passed,
-            "no pod of worker2 would be lost",
+            "no pod on worker2 would be lost",
         ),
         (
             "bare and finished",
@@ -85,7 +85,7 @@ fn blocks_when_a_pod_would_be_lost() {
             start,
             Status::Pass,
             Reason::Passed,
-            "no pod of worker2 would be lost",
+            "no pod on worker2 would be lost",
         ),
         (
             "bare, cordon-only",
@@ -96,14 +96,14 @@ fn blocks_when_a_pod_would_be_lost() {
             "cordon-only evicts no pod",
         ),
         (
-            "a DaemonSet's that is gone",
+            "a pod of a deleted DaemonSet",
             |w| w.of(SourceId::DaemonSets).clear(),
             start,
             Status::Block,
             Reason::PodWithoutController,
             "belongs to DaemonSet agent, which is gone",
         ),
-        ("skipped", skipped, start, Status::Pass, Reason::Passed, "no pod of worker2 would be lost"),
+        ("skipped", skipped, start, Status::Pass, Reason::Passed, "no pod on worker2 would be lost"),
         (
             "skipped, and kured drains",
             skipped,
@@ -151,11 +151,11 @@ fn blocks_handover_while_pods_remain() {
             handover,
             Status::Pass,
             Reason::Passed,
-            "only pods that stay are left on worker2",
+            "no pods are left to evict on worker2",
         ),
-        ("skipped ones stay", skipped, handover, Status::Pass, Reason::Passed, "only pods that stay"),
+        ("skipped ones stay", skipped, handover, Status::Pass, Reason::Passed, "no pods are left to evict"),
         (
-            "ending is not gone",
+            "a terminating pod still counts",
             |w| w.named(SourceId::TargetPods, "web-a")["metadata"]["deletionTimestamp"] = json!("2026-11-30T00:59:59Z"),
             handover,
             Status::Block,
@@ -174,12 +174,12 @@ fn blocks_handover_while_pods_remain() {
             "cordon-only",
         ),
         (
-            "what acts on the node is maint's own",
+            "maint's action pod stays",
             |w| w.named(SourceId::TargetPods, "web-a")["metadata"]["namespace"] = json!("maint-actions"),
             handover,
             Status::Pass,
             Reason::Passed,
-            "only pods that stay",
+            "no pods are left to evict",
         ),
     ]);
 }
@@ -193,7 +193,7 @@ fn daemon_sets_come_back() {
             verify,
             Status::Pass,
             Reason::Passed,
-            "the DaemonSet that had a Ready pod here at the start has one again",
+            "the DaemonSet that had a Ready pod on the node at the start has one again",
         ),
         (
             "not Ready",
@@ -212,7 +212,7 @@ fn daemon_sets_come_back() {
             "has none now",
         ),
         (
-            "cordon-only asks, too",
+            "also checked for cordon-only",
             |w| drop(w.of(SourceId::TargetPods).remove(1)),
             |case| {
                 verify(case);
@@ -257,7 +257,7 @@ fn daemon_sets_come_back() {
             "target-pods could not be read",
         ),
         (
-            "DaemonSets not asked",
+            "DaemonSets not requested",
             unchanged,
             |case| {
                 verify(case);
@@ -288,7 +288,7 @@ fn corrupt_fields_never_unblock() {
     let mut world = world();
     bare(&mut world);
     let left = survivors(&GATE, &world, |_| {});
-    // Each of these makes it a pod that runs elsewhere, has ended, or is not in the list.
+    // Each of these mutations moves the pod elsewhere, finishes it or removes it from the list.
     let allowed = [
         "target-pods web-a: metadata.namespace",
         "target-pods web-a: spec.nodeName",

@@ -1,4 +1,4 @@
-//! Tables of kured's flags.
+//! Tests for parsing kured's flags.
 
 use super::*;
 
@@ -34,12 +34,12 @@ fn parses_the_command_line_like_pflag() {
     use Flag::{AnnotateNodes, BlockingPodSelector, Concurrency, Period, RebootDays, RebootSentinelCommand};
     let rows: [(&str, &[&str], Flag, &str); 14] = [
         ("with an equals sign", &["--period=1m"], Period, "1m"),
-        ("with the next word", &["--period", "1m30s"], Period, "1m30s"),
+        ("with a separate argument", &["--period", "1m30s"], Period, "1m30s"),
         ("the last one counts", &["--period=1m", "--period=2m"], Period, "2m"),
         ("on", &["--annotate-nodes"], AnnotateNodes, "true"),
         ("off", &["--annotate-nodes=false"], AnnotateNodes, "false"),
-        ("a boolean takes no next word", &["--annotate-nodes", "false"], AnnotateNodes, "true"),
-        ("Go's truth", &["--annotate-nodes=T"], AnnotateNodes, "true"),
+        ("a boolean does not consume the next argument", &["--annotate-nodes", "false"], AnnotateNodes, "true"),
+        ("Go's boolean syntax", &["--annotate-nodes=T"], AnnotateNodes, "true"),
         ("an equals sign in the value", &["--blocking-pod-selector=a=b"], BlockingPodSelector, "a=b"),
         (
             "several",
@@ -50,7 +50,7 @@ fn parses_the_command_line_like_pflag() {
         ("a list, and a list again", &["--reboot-days=mon,tue", "--reboot-days=fri"], RebootDays, "mon,tue,fri"),
         ("an empty list", &["--reboot-days="], RebootDays, ""),
         ("the end of the flags", &["--", "--period=1m"], Period, "1h"),
-        ("other words", &["serve", "--concurrency=2"], Concurrency, "2"),
+        ("positional arguments", &["serve", "--concurrency=2"], Concurrency, "2"),
         ("a value that looks like a flag", &["--reboot-sentinel-command", "--x"], RebootSentinelCommand, "--x"),
     ];
     for (row, args, flag, expected) in rows {
@@ -69,19 +69,31 @@ fn environment_precedence_depends_on_the_version() {
         ("fills in", "1.16.1", ("KURED_LOCK_TTL", Some("30m")), Flag::LockTtl, Ok("30m")),
         ("adds to a list", "1.20.0", ("KURED_REBOOT_DAYS", Some("tue,wed")), Flag::RebootDays, Ok("mon,tue,wed")),
         ("not before", "1.15.0", ("KURED_REBOOT_DAYS", Some("tue")), Flag::RebootDays, Ok("mon")),
-        ("an empty one was overlooked", "1.14.0", ("KURED_LOCK_TTL", Some("")), Flag::LockTtl, Ok("0s")),
-        ("an empty one is wrong", "1.20.0", ("KURED_LOCK_TTL", Some("")), Flag::LockTtl, Err("is ``: it is empty")),
-        ("an empty text is one", "1.20.0", ("KURED_SLACK_USERNAME", Some("")), Flag::SlackUsername, Ok("empty")),
+        ("an empty variable is ignored", "1.14.0", ("KURED_LOCK_TTL", Some("")), Flag::LockTtl, Ok("0s")),
         (
-            "no form for this one",
+            "an empty duration is invalid",
+            "1.20.0",
+            ("KURED_LOCK_TTL", Some("")),
+            Flag::LockTtl,
+            Err("has invalid value ``: empty duration"),
+        ),
+        ("an empty string is valid", "1.20.0", ("KURED_SLACK_USERNAME", Some("")), Flag::SlackUsername, Ok("empty")),
+        (
+            "an array flag has no variable",
             "1.20.0",
             ("KURED_BLOCKING_POD_SELECTOR", Some("a")),
             Flag::BlockingPodSelector,
             Ok(""),
         ),
-        ("it had one", "1.14.0", ("KURED_BLOCKING_POD_SELECTOR", Some("a")), Flag::BlockingPodSelector, Ok("a")),
+        (
+            "an array flag has a variable in older versions",
+            "1.14.0",
+            ("KURED_BLOCKING_POD_SELECTOR", Some("a")),
+            Flag::BlockingPodSelector,
+            Ok("a"),
+        ),
         ("unknown to the version", "1.12.0", ("KURED_CONCURRENCY", Some("2")), Flag::Concurrency, Ok("1")),
-        ("from elsewhere", "1.20.0", ("KURED_PERIOD", None), Flag::Period, Err("comes from elsewhere (valueFrom)")),
+        ("from valueFrom", "1.20.0", ("KURED_PERIOD", None), Flag::Period, Err("comes from valueFrom")),
         (
             "no version, a difference",
             "latest",
@@ -109,52 +121,62 @@ fn environment_precedence_depends_on_the_version() {
 fn reports_invalid_flags() {
     let rows: [(&str, &str, &[&str], &str); 13] = [
         (
-            "a length without a unit",
+            "a duration without a unit",
             "1.23.0",
             &["--period=60"],
-            "--period is `60`: a unit is missing, such as s, m or h",
+            "--period has invalid value `60`: missing unit, such as s, m or h",
         ),
-        ("a number that is none", "1.23.0", &["--concurrency=two"], "--concurrency is `two`: wanted a whole number"),
-        ("neither true nor false", "1.23.0", &["--force-reboot=yes"], "--force-reboot is `yes`: wanted true or false"),
+        (
+            "not a number",
+            "1.23.0",
+            &["--concurrency=two"],
+            "--concurrency has invalid value `two`: expected an integer",
+        ),
+        (
+            "neither true nor false",
+            "1.23.0",
+            &["--force-reboot=yes"],
+            "--force-reboot has invalid value `yes`: expected true or false",
+        ),
         (
             "unknown",
             "1.23.0",
             &["--lock-tll=1h"],
-            "--lock-tll is no flag of kured 1.23.0: kured of that version does not start with it",
+            "--lock-tll is not a flag of kured 1.23.0, which will not start with it",
         ),
         (
             "too new",
             "1.13.1",
             &["--concurrency=1"],
-            "--concurrency is not known to kured 1.13.1 (since 1.14.0): it does not start with it",
+            "--concurrency requires kured 1.14.0 or later, so kured 1.13.1 will not start",
         ),
-        ("one dash", "1.23.0", &["-period=1m"], "--period=1m is no flag of kured (one dash): it does not start"),
-        ("no value", "1.23.0", &["--period"], "--period has no value: kured does not start"),
+        ("one dash", "1.23.0", &["-period=1m"], "--period=1m is written with a single dash, so kured will not start"),
+        ("no value", "1.23.0", &["--period"], "--period has no value, so kured will not start"),
         (
             "quotes",
             "1.23.0",
             &["--reboot-days=\"mon\""],
-            "--reboot-days is `\"mon\"`: quotes in a list are not read here",
+            "--reboot-days has invalid value `\"mon\"`: maint does not support quotes in a list",
         ),
         (
-            "from elsewhere",
+            "a value from valueFrom",
             "1.23.0",
             &["--period=$(PERIOD)"],
-            "--period cannot be known: its value comes from elsewhere (valueFrom)",
+            "--period cannot be determined: its value comes from valueFrom",
         ),
         (
-            "all from elsewhere",
+            "an entire argument from valueFrom",
             "1.23.0",
             &["$(PERIOD)"],
-            "any flag may be set by a word of the command line that comes from elsewhere (valueFrom)",
+            "any flag may be set by an argument that comes from valueFrom, which maint does not read",
         ),
-        ("a broken reference", "1.23.0", &["--period=$(NONE)"], "--period is `$(NONE)`: a number is missing"),
-        ("an empty number", "1.23.0", &["--metrics-port="], "--metrics-port is ``: wanted a whole number"),
+        ("a broken reference", "1.23.0", &["--period=$(NONE)"], "--period has invalid value `$(NONE)`: missing number"),
+        ("an empty number", "1.23.0", &["--metrics-port="], "--metrics-port has invalid value ``: expected an integer"),
         (
-            "a negative count is a number",
+            "an invalid signed integer",
             "1.23.0",
             &["--drain-grace-period=x"],
-            "--drain-grace-period is `x`: wanted a whole number",
+            "--drain-grace-period has invalid value `x`: expected an integer",
         ),
     ];
     for (row, tag, args, expected) in rows {
@@ -170,7 +192,7 @@ fn opaque_command_line_hides_every_flag() {
     let mut from_map = container("1.23.0", &["--period=1m"], &[]);
     from_map.env_from = vec!["ConfigMap kured".into()];
     for (row, container, part) in [
-        ("a shell", shell, "--period cannot be known: the container runs another program"),
+        ("a shell", shell, "--period cannot be determined: the container runs another program"),
         ("envFrom", from_map, "--period may be set by ConfigMap kured (envFrom)"),
     ] {
         let flags = Flags::of(&container, Some("worker2"));
@@ -178,7 +200,7 @@ fn opaque_command_line_hides_every_flag() {
         assert!(error.starts_with(part), "{row}: {error}");
         assert!(flags.bool(Flag::ForceReboot).is_err(), "{row}");
     }
-    // Without a command the image's own program runs, and the arguments are its words.
+    // Without a command, the image's entrypoint receives the arguments.
     let image = Container { image: "kured:1.23.0".into(), args: vec!["--period=1m".into()], ..Container::default() };
     assert_eq!(Flags::of(&image, None).seconds(Flag::Period), Ok(60));
 }

@@ -1,11 +1,11 @@
-//! Table of the advice on flags.
+//! Tests for the checks on kured's flags.
 
 use serde_json::json;
 
 use super::*;
 use crate::gates::testing::good;
 
-/// kured as it should be.
+/// A correct kured configuration.
 const GOOD: &[&str] =
     &["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)", "--period=1m", "--drain-timeout=15m"];
 
@@ -35,14 +35,20 @@ fn correct_configuration_has_no_issues() {
 fn reports_each_bad_flag_once() {
     use {Reason::*, Status::*};
     let rows: [(&str, &[&str], Status, Reason, &str); 27] = [
-        ("1.13.0", &[], Block, KuredVersionUnsupported, "is 1.13.0, which takes its lock before it asks"),
+        (
+            "1.13.0",
+            &[],
+            Block,
+            KuredVersionUnsupported,
+            "is version 1.13.0, which takes its lock before it queries maint",
+        ),
         ("1.13.2", &[], Block, KuredVersionUnsupported, "(kured#792)"),
-        ("1.9.2", &[], Block, KuredVersionUnsupported, "is 1.9.2, whose ways are not known"),
-        ("2.0.0", &[], Block, KuredVersionUnsupported, "is 2.0.0, whose ways are not known"),
-        ("1.24.0", &[], Warn, KuredSettingRisky, "is 1.24.0, newer than 1.23.0"),
-        ("latest", &[], Unknown, KuredVersionUnknown, "is of an unknown version: image"),
-        ("1.16.1", &["--concurrency=2"], Warn, KuredSettingRisky, "is 1.16.1, which with --concurrency above 1"),
-        ("1.23.0", &["--prometheus-url="], Block, KuredNotGated, "asks nobody before it reboots"),
+        ("1.9.2", &[], Block, KuredVersionUnsupported, "is version 1.9.2, which maint does not support"),
+        ("2.0.0", &[], Block, KuredVersionUnsupported, "is version 2.0.0, which maint does not support"),
+        ("1.24.0", &[], Warn, KuredSettingRisky, "is version 1.24.0, newer than the latest supported version 1.23.0"),
+        ("latest", &[], Unknown, KuredVersionUnknown, "has an unknown version: "),
+        ("1.16.1", &["--concurrency=2"], Warn, KuredSettingRisky, "is version 1.16.1, which always uncordons its node"),
+        ("1.23.0", &["--prometheus-url="], Block, KuredNotGated, "reboots without querying maint"),
         (
             "1.23.0",
             &["--prometheus-url=http://prometheus.monitoring:9090"],
@@ -55,18 +61,18 @@ fn reports_each_bad_flag_once() {
             &["--prometheus-url=$(SECRET)"],
             Unknown,
             KuredSettingUnreadable,
-            "--prometheus-url cannot be known",
+            "--prometheus-url cannot be determined",
         ),
-        ("1.16.1", &["--node-id=other"], Block, KuredNotGated, "calls itself other in its lock"),
+        ("1.16.1", &["--node-id=other"], Block, KuredNotGated, "takes its lock as other"),
         (
             "1.23.0",
             &["--alert-filter-regexp=.*"],
             Block,
             KuredFilterHidesAnswer,
-            "overlooks our no: --alert-filter-regexp `.*`",
+            "can ignore maint's denials: --alert-filter-regexp `.*`",
         ),
-        ("1.23.0", &["--alert-filter-regexp="], Block, KuredFilterHidesAnswer, "overlooks our no"),
-        ("1.23.0", &["--alert-filter-regexp=("], Unknown, KuredFilterHidesAnswer, "cannot be judged"),
+        ("1.23.0", &["--alert-filter-regexp="], Block, KuredFilterHidesAnswer, "can ignore maint's denials"),
+        ("1.23.0", &["--alert-filter-regexp=("], Unknown, KuredFilterHidesAnswer, "cannot evaluate"),
         (
             "1.23.0",
             &["--alert-filter-match-only", "--alert-filter-regexp=^Ceph"],
@@ -74,14 +80,26 @@ fn reports_each_bad_flag_once() {
             KuredFilterHidesAnswer,
             "counts only alerts that match `^Ceph`",
         ),
-        ("1.23.0", &["--period=5m"], Block, KuredPeriodTooLong, "asks every 5m only: a run waits 600 s"),
-        ("1.23.0", &["--period=201s"], Block, KuredPeriodTooLong, "asks every 3m21s only"),
-        ("1.23.0", &["--period=60"], Unknown, KuredSettingUnreadable, "--period is `60`: a unit is missing"),
-        ("1.23.0", &["--lock-ttl=30m"], Warn, KuredSettingRisky, "lets others take its lock after 30m"),
-        ("1.23.0", &["--drain-timeout=0"], Warn, KuredSettingRisky, "never gives a drain up"),
-        ("1.23.0", &["--force-reboot"], Warn, KuredSettingRisky, "reboots although its drain failed"),
+        (
+            "1.23.0",
+            &["--period=5m"],
+            Block,
+            KuredPeriodTooLong,
+            "queries only every 5m, but a run needs three queries within the hand-over timeout of 10m",
+        ),
+        ("1.23.0", &["--period=201s"], Block, KuredPeriodTooLong, "queries only every 3m21s"),
+        ("1.23.0", &["--period=60"], Unknown, KuredSettingUnreadable, "--period has invalid value `60`: missing unit"),
+        ("1.23.0", &["--lock-ttl=30m"], Warn, KuredSettingRisky, "lets its lock expire after 30m"),
+        ("1.23.0", &["--drain-timeout=0"], Warn, KuredSettingRisky, "has no drain timeout"),
+        ("1.23.0", &["--force-reboot"], Warn, KuredSettingRisky, "reboots even if its drain fails"),
         ("1.23.0", &["--lock-release-delay=30m"], Warn, KuredSettingRisky, "keeps its lock for 30m after the reboot"),
-        ("1.23.0", &["--blocking-pod-selector=a=b"], Warn, KuredSettingRisky, "while pods with a=b are on its node"),
+        (
+            "1.23.0",
+            &["--blocking-pod-selector=a=b"],
+            Warn,
+            KuredSettingRisky,
+            "while pods that match a=b are on its node",
+        ),
         (
             "1.23.0",
             &["--start-time=22:00", "--end-time=23:00"],
@@ -94,7 +112,7 @@ fn reports_each_bad_flag_once() {
             &["--end-time=01:30"],
             Warn,
             KuredWindowTooNarrow,
-            "in 1801 s; a drain and the hand-over may take 2400 s",
+            "in 30m1s, but the drain and hand-over may take 40m",
         ),
         (
             "1.23.0",
@@ -102,9 +120,9 @@ fn reports_each_bad_flag_once() {
             &["--reboot-days=sun", "--start-time=22:00", "--end-time=04:00"],
             Block,
             KuredWindowTooNarrow,
-            "which opens at 2026-12-06T00:00:00Z (kured asks for today's weekday",
+            "which opens at 2026-12-06T00:00:00Z (kured checks the current weekday",
         ),
-        ("1.23.0", &["--new-flag=x"], Warn, KuredSettingUnreadable, "--new-flag is no flag of kured 1.23.0"),
+        ("1.23.0", &["--new-flag=x"], Warn, KuredSettingUnreadable, "--new-flag is not a flag of kured 1.23.0"),
     ];
     for (tag, args, status, reason, description) in rows {
         let found = lint(tag, args);
@@ -138,16 +156,16 @@ fn url_must_point_to_maint_and_name_the_node() {
         ("http://maint.maint.svc.cluster.local/kured/worker2", None),
         ("http://maint/kured/worker2", None),
         ("https://maint.example.com/kured/worker2", None),
-        ("https://maint.maint/kured/worker2", Some("does not speak https")),
+        ("https://maint.maint/kured/worker2", Some("does not serve https")),
         ("http://maint.other/kured/worker2", Some("maint.other is not maint")),
         ("http://maint.maint.svcx/kured/worker2", Some("is not maint")),
-        ("http://maint.maint/kured/worker1", Some("it names worker1")),
+        ("http://maint.maint/kured/worker1", Some("it names node worker1")),
         ("http://maint.maint/kured/$(KURED_NODE_ID)", Some("was not expanded")),
         ("http://maint.maint/kured/", Some("its path is not /kured/$(KURED_NODE_ID)")),
         ("http://maint.maint/", Some("its path is not")),
         ("http://maint.maint", Some("its path is not")),
-        ("maint.maint/kured/worker2", Some("it is no URL")),
-        ("ftp://maint.maint/kured/worker2", Some("it is no http URL")),
+        ("maint.maint/kured/worker2", Some("invalid URL")),
+        ("ftp://maint.maint/kured/worker2", Some("the scheme must be http or https")),
     ];
     for (url, why) in rows {
         match (validate_url(url, "worker2", &settings), why) {
@@ -200,7 +218,7 @@ fn is_gated_when_the_url_points_to_maint() {
     for (url, expected) in rows {
         assert_eq!(is_gated(&installed(&[&format!("--prometheus-url={url}")]), &settings), expected, "{url}");
     }
-    assert!(!is_gated(&installed(&[]), &settings), "asks nobody");
+    assert!(!is_gated(&installed(&[]), &settings), "no URL");
     assert!(!is_gated(&Facts::default(), &settings), "not read");
 }
 

@@ -1,4 +1,4 @@
-//! Table of the answers.
+//! Tests for the decision on kured's query.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::facts::FailureKind;
 use crate::gates::testing::{ago, good, node, now};
 
-/// Everything that an answer is made from, as it is while a go is given to `worker2`.
+/// The input for a decision. By default, `worker2` has a valid grant.
 struct Case {
     node: Value,
     record: Value,
@@ -78,7 +78,7 @@ impl Case {
 }
 
 fn failed<T>() -> Observation<T> {
-    Observation::Failed { kind: FailureKind::Timeout, detail: "no answer within 15 s".into(), at: now() }
+    Observation::Failed { kind: FailureKind::Timeout, detail: "no response within 15s".into(), at: now() }
 }
 
 fn finding(status: &str) -> Value {
@@ -90,7 +90,7 @@ const ENTRY: &str =
 
 type Row = (&'static str, fn(&mut Case), &'static str);
 
-/// Each row bends one thing of a go.
+/// Each row breaks one precondition of an allow.
 const DENIED: &[Row] = &[
     (
         "a second active record",
@@ -99,34 +99,30 @@ const DENIED: &[Row] = &[
             other["metadata"]["name"] = json!("worker2-b-1");
             c.others = vec![other];
         },
-        "worker2 has two records, worker2-a-1 and worker2-b-1: one must be cancelled",
+        "worker2 has two active Maintenances, worker2-a-1 and worker2-b-1; cancel one",
     ),
-    ("no record", |c| c.record = Value::Null, "worker2 was heard; nothing is planned for it yet"),
+    ("no record", |c| c.record = Value::Null, "reboot request for worker2 received; no run is planned yet"),
     (
         "an ended record only",
         |c| c.status()["phase"] = json!("Failed"),
-        "worker2 was heard; nothing is planned for it yet",
+        "reboot request for worker2 received; no run is planned yet",
     ),
-    ("another action", |c| c.record["spec"]["action"] = json!("pod"), "worker2 is being maintained by action pod"),
-    (
-        "an action that nobody knows",
-        |c| c.record["spec"]["action"] = json!("x"),
-        "worker2 is being maintained by action x",
-    ),
-    ("withdrawn", |c| c.status()["kured"]["closing"] = json!({"epoch": 2}), "worker2: its go was withdrawn"),
+    ("another action", |c| c.record["spec"]["action"] = json!("pod"), "worker2 is under maintenance with action pod"),
+    ("an unknown action", |c| c.record["spec"]["action"] = json!("x"), "worker2 is under maintenance with action x"),
+    ("withdrawn", |c| c.status()["kured"]["closing"] = json!({"epoch": 2}), "worker2: its grant was withdrawn"),
     (
         "no grant",
         |c| c.status()["intent"] = Value::Null,
-        "worker2 is drained, waits for the first question after the cordon",
+        "worker2 is drained and waiting for kured's first query after the cordon",
     ),
     (
-        "no grant, asked already",
+        "no grant, already queried",
         |c| {
             c.status()["intent"] = Value::Null;
             let asked = json!({"at": ago(60), "answer": "maint: no", "epoch": 1, "source": "kured"}).to_string();
             c.record["metadata"]["annotations"]["maint.dev/asked"] = json!(asked);
         },
-        "worker2 is drained, waits for its go",
+        "worker2 is drained and waiting for a grant",
     ),
     (
         "no grant, blocked",
@@ -134,60 +130,69 @@ const DENIED: &[Row] = &[
             c.status()["intent"] = Value::Null;
             c.status()["findings"] = json!([finding("warn"), finding("block")]);
         },
-        "worker2 is drained, waits: longhorn-volumes LonghornRebuilding (volume pvc-1)",
+        "worker2 is drained and waiting: longhorn-volumes LonghornRebuilding (volume pvc-1)",
     ),
-    ("over", |c| c.status()["intent"]["validUntil"] = json!(ago(0)), "worker2: its go ended at 2026-11-30T01:00:00Z"),
     (
-        "over by the time it arrives",
+        "expired",
+        |c| c.status()["intent"]["validUntil"] = json!(ago(0)),
+        "worker2: its grant expired at 2026-11-30T01:00:00Z",
+    ),
+    (
+        "expires in transit",
         |c| c.status()["intent"]["validUntil"] = json!(ago(-2)),
-        "worker2: its go ended at 2026-11-30T01:00:02Z",
+        "worker2: its grant expired at 2026-11-30T01:00:02Z",
     ),
     (
-        "no time",
+        "an invalid time",
         |c| c.status()["intent"]["validUntil"] = json!("soon"),
-        "worker2: status.intent.validUntil is `soon`, no time",
+        "worker2: status.intent.validUntil `soon` is not a valid time",
     ),
     (
         "too long",
         |c| c.status()["intent"]["validUntil"] = json!(ago(-36)),
-        "worker2: its go lasts until 2026-11-30T01:00:36Z, and here it is 2026-11-30T01:00:00Z: clocks differ",
+        "worker2: clock skew: its grant lasts until 2026-11-30T01:00:36Z, but this replica's time is \
+         2026-11-30T01:00:00Z",
     ),
-    ("another boot", |c| c.status()["intent"]["bootId"] = json!("boot-old"), "worker2 booted since its go was given"),
+    (
+        "another boot",
+        |c| c.status()["intent"]["bootId"] = json!("boot-old"),
+        "worker2 has rebooted since its grant was issued",
+    ),
     (
         "no boot",
         |c| {
             c.status()["intent"]["bootId"] = json!("");
             c.node["status"]["nodeInfo"]["bootID"] = json!("");
         },
-        "worker2 booted since its go was given",
+        "worker2 has rebooted since its grant was issued",
     ),
-    ("another node", |c| c.node["metadata"]["uid"] = json!("u-new"), "worker2 is another node than when its run began"),
+    ("another node", |c| c.node["metadata"]["uid"] = json!("u-new"), "worker2 has been replaced since its run started"),
     (
         "a record that lost its node",
         |c| c.status()["node"] = Value::Null,
-        "worker2 is another node than when its run began",
+        "worker2 has been replaced since its run started",
     ),
-    ("uncordoned", |c| c.node["spec"]["unschedulable"] = json!(false), "worker2 is not cordoned by its run any more"),
-    ("not marked", |c| c.node["metadata"]["annotations"] = json!({}), "worker2 is not cordoned by its run any more"),
+    ("uncordoned", |c| c.node["spec"]["unschedulable"] = json!(false), "worker2 is no longer cordoned by its run"),
+    ("not marked", |c| c.node["metadata"]["annotations"] = json!({}), "worker2 is no longer cordoned by its run"),
     (
         "marked for another",
         |c| c.node["metadata"]["annotations"]["maint.dev/owner"] = json!(r#"{"maintenance":"u-2","term":3}"#),
-        "worker2 is not cordoned by its run any more",
+        "worker2 is no longer cordoned by its run",
     ),
     (
         "a mark that cannot be read",
         |c| c.node["metadata"]["annotations"]["maint.dev/owner"] = json!("u-1"),
-        "worker2 is not cordoned by its run any more",
+        "worker2 is no longer cordoned by its run",
     ),
     (
         "committed by the lock",
         |c| c.lock = Some(ENTRY.replace("worker1", "worker2")),
-        "worker2 holds kured's lock: it is committed",
+        "worker2 already holds kured's lock and is committed to its reboot",
     ),
     (
         "committed, expired",
         |c| c.lock = Some(ENTRY.replace("worker1", "worker2").replace(":0}", ":1}")),
-        "worker2 holds kured's lock: it is committed",
+        "worker2 already holds kured's lock and is committed to its reboot",
     ),
     (
         "committed in the multi format",
@@ -195,10 +200,10 @@ const DENIED: &[Row] = &[
             c.args = vec!["--concurrency=2"];
             c.lock = Some(format!(r#"{{"maxOwners":2,"locks":[{ENTRY},{}]}}"#, ENTRY.replace("worker1", "worker2")));
         },
-        "worker2 holds kured's lock: it is committed",
+        "worker2 already holds kured's lock and is committed to its reboot",
     ),
     (
-        "our lock",
+        "maint holds the lock",
         |c| {
             c.lock =
                 Some(ENTRY.replace("worker1", "maint:worker2").replace(":0}", r#":0,"maint":{"maintenance":"u-1"}}"#));
@@ -206,7 +211,7 @@ const DENIED: &[Row] = &[
         "maint holds kured's lock (maint:worker2)",
     ),
     (
-        "our lock for another run",
+        "maint holds the lock for another run",
         |c| {
             c.lock =
                 Some(ENTRY.replace("worker1", "maint:worker1").replace(":0}", r#":0,"maint":{"maintenance":"u-2"}}"#));
@@ -214,14 +219,14 @@ const DENIED: &[Row] = &[
         "maint holds kured's lock for another run (maint:worker1)",
     ),
     (
-        "a garbage lock",
+        "a malformed lock",
         |c| c.lock = Some("worker2".into()),
-        "DaemonSet kube-system/kured lock is no JSON: expected value at line 1 column 1",
+        "DaemonSet kube-system/kured lock is not valid JSON: expected value at line 1 column 1",
     ),
     (
-        "an odd concurrency",
+        "an invalid concurrency",
         |c| c.args = vec!["--concurrency=many"],
-        "DaemonSet kube-system/kured: --concurrency is `many`: wanted a whole number",
+        "DaemonSet kube-system/kured: --concurrency has invalid value `many`: expected an integer",
     ),
     (
         "halted",
@@ -231,35 +236,45 @@ const DENIED: &[Row] = &[
     (
         "a halt that cannot be read",
         |c| c.control = json!({"halt": "yes"}),
-        "ConfigMap maint-control: halt is no readable halt document: expected value at line 1 column 1; maint unhalt",
+        "ConfigMap maint-control: halt is no readable halt document: expected value at line 1 column 1; run \
+         `maint unhalt`",
     ),
     (
         "on hold",
         |c| c.node["metadata"]["annotations"]["maint.dev/hold"] = json!(r#"{"by":"anna","reason":"disk"}"#),
-        "anna holds worker2: disk",
+        "worker2 was put on hold by anna: disk",
     ),
     (
         "a hold that cannot be read",
         |c| c.node["metadata"]["annotations"]["maint.dev/hold"] = json!("yes"),
-        "annotation maint.dev/hold of worker2 is no readable hold document: expected value at line 1 column 1; maint release worker2",
+        "annotation maint.dev/hold of worker2 is no readable hold document: expected value at line 1 column 1; \
+         run `maint release worker2`",
     ),
-    ("cancelled", |c| c.record["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}), "worker2: cancelled by anna"),
-    ("superseded", |c| c.record["spec"]["supersededBy"] = json!("worker2-x"), "worker2: worker2-x takes its place"),
+    ("cancelled", |c| c.record["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}), "worker2: canceled by anna"),
+    ("superseded", |c| c.record["spec"]["supersededBy"] = json!("worker2-x"), "worker2: superseded by worker2-x"),
     (
         "being deleted",
         |c| c.record["metadata"]["deletionTimestamp"] = json!(ago(1)),
-        "worker2: its record is being deleted",
+        "worker2: its Maintenance is being deleted",
     ),
-    ("observe", |c| c.mode = "observe", "observe mode: worker2 was heard, and nothing starts by itself"),
-    ("an unknown mode", |c| c.mode = "", "observe mode: worker2 was heard, and nothing starts by itself"),
-    ("approve", |c| c.mode = "approve", "approve mode: worker2 waits for `maint approve worker2-a-1`"),
+    (
+        "observe",
+        |c| c.mode = "observe",
+        "observe mode: reboot request for worker2 received, but no run starts automatically",
+    ),
+    (
+        "an unknown mode",
+        |c| c.mode = "",
+        "observe mode: reboot request for worker2 received, but no run starts automatically",
+    ),
+    ("approve", |c| c.mode = "approve", "approve mode: worker2 is waiting for `maint approve worker2-a-1`"),
     (
         "Pending",
         |c| {
             c.status()["phase"] = json!("Pending");
             c.status()["findings"] = json!([finding("unknown")]);
         },
-        "worker2 waits: longhorn-volumes LonghornRebuilding (volume pvc-1)",
+        "worker2 is waiting: longhorn-volumes LonghornRebuilding (volume pvc-1)",
     ),
     (
         "Pending, by its message",
@@ -267,13 +282,13 @@ const DENIED: &[Row] = &[
             c.status()["phase"] = json!("Pending");
             c.status()["message"] = json!("waits: worker1 goes first");
         },
-        "worker2 waits: worker1 goes first",
+        "worker2 is waiting: worker1 goes first",
     ),
-    ("no status yet", |c| *c.status() = Value::Null, "worker2 waits for its turn"),
+    ("no status yet", |c| *c.status() = Value::Null, "worker2 is queued"),
     (
         "Cordoning",
         |c| c.status()["phase"] = json!("Cordoning"),
-        "worker2 is being cordoned; it is drained before it reboots",
+        "worker2 is being cordoned and will be drained before it reboots",
     ),
     (
         "Draining",
@@ -283,14 +298,26 @@ const DENIED: &[Row] = &[
         },
         "worker2 is being drained, 3 pods left",
     ),
-    ("Returning", |c| c.status()["phase"] = json!("Returning"), "worker2 is committed: it reboots or comes back"),
-    ("Verifying", |c| c.status()["phase"] = json!("Verifying"), "worker2 is back and is being proven (Verifying)"),
-    ("Settling", |c| c.status()["phase"] = json!("Settling"), "worker2 is back and is being proven (Settling)"),
-    ("Held", |c| c.status()["phase"] = json!("Held"), "worker2 is held, a person is needed: maint show worker2-a-1"),
     (
-        "a phase that nobody knows",
+        "Returning",
+        |c| c.status()["phase"] = json!("Returning"),
+        "worker2 is committed to its reboot and has not returned yet",
+    ),
+    (
+        "Verifying",
+        |c| c.status()["phase"] = json!("Verifying"),
+        "worker2 has returned and is being verified (Verifying)",
+    ),
+    ("Settling", |c| c.status()["phase"] = json!("Settling"), "worker2 has returned and is being verified (Settling)"),
+    (
+        "Held",
+        |c| c.status()["phase"] = json!("Held"),
+        "worker2 is Held and needs operator action: maint show worker2-a-1",
+    ),
+    (
+        "an unknown phase",
         |c| c.status()["phase"] = json!("Later"),
-        "worker2 is held, a person is needed: maint show worker2-a-1",
+        "worker2 is Held and needs operator action: maint show worker2-a-1",
     ),
     (
         "BackingOut",
@@ -298,32 +325,32 @@ const DENIED: &[Row] = &[
             c.status()["phase"] = json!("BackingOut");
             c.status()["message"] = json!("the drain took too long");
         },
-        "worker2 is being put back: the drain took too long",
+        "worker2 is being rolled back: the drain took too long",
     ),
     (
         "no such node",
         |c| c.node["metadata"]["name"] = json!("worker3"),
-        "there is no node worker2: is kured's --node-id the node's name?",
+        "node worker2 not found; kured's --node-id must be the node name",
     ),
     (
-        "the node is unread",
+        "the node is unreadable",
         |c| c.facts = Some(|facts| facts.nodes = failed()),
-        "the node could not be read: no answer within 15 s",
+        "cannot read the node: no response within 15s",
     ),
     (
-        "the halt is unread",
+        "the halt is unreadable",
         |c| c.facts = Some(|facts| facts.config_maps = failed()),
-        "ConfigMap maint-control could not be read: no answer within 15 s",
+        "cannot read ConfigMap maint-control: no response within 15s",
     ),
     (
-        "the lock is unread",
+        "the lock is unreadable",
         |c| c.facts = Some(|facts| facts.daemon_sets = failed()),
-        "the DaemonSets could not be read: no answer within 15 s",
+        "cannot read DaemonSets: no response within 15s",
     ),
     (
         "no kured",
         |c| c.facts = Some(|facts| facts.daemon_sets = good(&[])),
-        "no DaemonSet runs kured, so there is no lock to look at",
+        "cannot find kured's lock: no DaemonSet runs kured",
     ),
 ];
 
@@ -352,7 +379,7 @@ fn allows_when_all_preconditions_hold() {
             c.args = vec!["--concurrency=2"];
             c.lock = Some(r#"{"maxOwners":2,"locks":[]}"#.into());
         }),
-        ("a person's run in any mode", |c| {
+        ("a manual run in any mode", |c| {
             c.record["spec"]["trigger"] = json!("manual");
             c.mode = "observe";
         }),
@@ -360,7 +387,7 @@ fn allows_when_all_preconditions_hold() {
             c.mode = "approve";
             c.record["spec"]["approved"] = json!({"by": "anna", "at": ago(60)});
         }),
-        ("a halt that is over", |c| {
+        ("an expired halt", |c| {
             let halt = json!({"by": "a", "reason": "b", "since": ago(60), "until": ago(1)}).to_string();
             c.control = json!({"halt": halt});
         }),
@@ -380,7 +407,7 @@ fn alerts_can_only_deny() {
     let rows = [
         (QueryDecision::Allow, Alerts::NotConfigured, QueryDecision::Allow),
         (QueryDecision::Allow, known(&[]), QueryDecision::Allow),
-        (QueryDecision::Allow, known(&["A", "B"]), QueryDecision::deny("alerts of Prometheus: A, B")),
+        (QueryDecision::Allow, known(&["A", "B"]), QueryDecision::deny("active Prometheus alerts: A, B")),
         (QueryDecision::Allow, Alerts::Failed("down".into()), QueryDecision::error("down")),
         (no.clone(), known(&[]), no.clone()),
         (no.clone(), Alerts::Failed("down".into()), no),

@@ -1,4 +1,4 @@
-//! Tables of what is believed, what it is called, and what is written down.
+//! Tests for confirming queries, naming Maintenances and writing the query annotation.
 
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ fn confirms_a_query_with_a_ready_pod_and_a_second_signal() {
     let elsewhere = mutated(|pod| pod["metadata"]["namespace"] = json!("default"));
     let bare = mutated(|pod| pod["metadata"]["ownerReferences"] = json!([]));
     let (kured, other) = (Some("10.42.1.7"), Some("10.42.1.8"));
-    // Pods, address, annotated, metric, source is kured, believed.
+    // Pods, address, annotated, metric, source is kured, confirmed.
     let rows: [(&str, &[Value], Option<&str>, bool, Option<bool>, bool, bool); 15] = [
         ("its own address", &[pod()], kured, false, None, true, true),
         ("its second address", &[pod()], Some("fd00::7"), false, None, true, true),
@@ -60,7 +60,7 @@ fn confirms_a_query_with_a_ready_pod_and_a_second_signal() {
         ("being deleted", &[ending], kured, true, Some(true), true, false),
         ("another DaemonSet's", &[stranger], kured, true, None, false, false),
         ("another namespace's", &[elsewhere], kured, true, None, false, false),
-        ("nobody's", &[bare], kured, true, None, false, false),
+        ("no owner", &[bare], kured, true, None, false, false),
         ("no pod, the node's address", &[], Some("10.0.0.1"), true, Some(true), false, false),
     ];
     for (row, pods, address, annotated, metric, from_kured, confirmed) in rows {
@@ -80,8 +80,8 @@ fn confirms_a_query_with_a_ready_pod_and_a_second_signal() {
 fn fails_when_pods_are_unreadable() {
     let failed = || Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
     let rows = [
-        (Facts { target_pods: failed(), ..facts(&[]) }, "the node's pods could not be read: 500"),
-        (Facts { daemon_sets: Observation::NotAsked, ..facts(&[]) }, "the DaemonSets were not asked for"),
+        (Facts { target_pods: failed(), ..facts(&[]) }, "cannot read the node's pods: 500"),
+        (Facts { daemon_sets: Observation::NotAsked, ..facts(&[]) }, "DaemonSets were not read"),
     ];
     for (facts, expected) in rows {
         assert_eq!(kured_pods(&facts), Err(expected.to_owned()));
@@ -90,7 +90,7 @@ fn fails_when_pods_are_unreadable() {
     assert_eq!(kured_pods(&none), Ok(vec![]));
 }
 
-/// A record of `worker2` that ended, or not.
+/// A Maintenance of `worker2`, created `seconds` ago.
 fn attempt(name: &str, boot: Option<&str>, phase: &str, seconds: i64) -> Maintenance {
     let record = json!({
         "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
@@ -107,7 +107,7 @@ fn name_depends_on_node_boot_and_attempt() {
     let rows: Vec<(&str, Vec<Maintenance>, &str, Option<&str>)> = vec![
         ("the first", vec![], "0F3C-9a1bcd", Some("worker2-0f3c9a1b-1")),
         ("no boot", vec![], "", None),
-        ("nothing of a boot", vec![], "---", None),
+        ("a boot ID without alphanumerics", vec![], "---", None),
         ("active", vec![attempt("x", boot, "Pending", day)], "0F3C-9a1bcd", None),
         ("held", vec![attempt("x", boot, "Held", day)], "0F3C-9a1bcd", None),
         ("one ended", vec![attempt("x", boot, "Failed", day)], "0F3C-9a1bcd", Some("worker2-0f3c9a1b-2")),
@@ -124,7 +124,7 @@ fn name_depends_on_node_boot_and_attempt() {
             Some("worker2-0f3c9a1b-1"),
         ),
         (
-            "the first was cleaned away",
+            "the first was deleted",
             vec![attempt("worker2-0f3c9a1b-2", boot, "Failed", day)],
             "0F3C-9a1bcd",
             Some("worker2-0f3c9a1b-3"),
@@ -152,13 +152,13 @@ fn name_depends_on_node_boot_and_attempt() {
     }
     let mut document = node(&format!("{}.example", "n".repeat(245)));
     document["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": "2026-11-30T00:00:00Z"});
-    let record = maintenance_for_kured(&decoded(&document), &[], now()).expect("a wish");
+    let record = maintenance_for_kured(&decoded(&document), &[], now()).expect("a reboot request");
     assert!(record.metadata.name.is_some_and(|name| name.len() < 247));
     let spec = record.spec;
     assert_eq!((spec.action.as_str(), spec.trigger.as_str(), spec.scope.as_str()), ("kured", "unattended", "reboot"));
     assert_eq!(
         (spec.requested_by.as_str(), spec.reason.as_str()),
-        ("kured", "kured asks for a reboot since 2026-11-30T00:00:00Z")
+        ("kured", "kured reports that a reboot is required since 2026-11-30T00:00:00Z")
     );
     assert_eq!(spec.boot_id, Some(format!("boot-{}", document["metadata"]["name"].as_str().expect("a name"))));
 }
@@ -170,7 +170,7 @@ fn writes_the_annotation_only_when_due() {
     let written = |decision: &str, epoch: i64, source: &str, seconds: i64| {
         Some(json!({"at": ago(seconds), "answer": decision, "epoch": epoch, "source": source}).to_string())
     };
-    // Written before, epoch of the record, answer, source, due.
+    // Previous annotation, epoch of the Maintenance, decision, source, due.
     let rows = [
         ("the first", None, 0, &no, Kured, true),
         ("again", written("maint: a", 1, "kured", 599), 1, &no, Kured, false),
@@ -181,9 +181,9 @@ fn writes_the_annotation_only_when_due() {
         ("another after kured", written("maint: a", 2, "kured", 1), 2, &no, Elsewhere, false),
         ("another long after kured", written("maint: a", 2, "kured", 6_000), 2, &no, Elsewhere, false),
         ("elsewhere, after ten minutes", written("maint: a", 2, "elsewhere", 600), 2, &no, Elsewhere, true),
-        ("a refusal after a go", written("go", 2, "kured", 1), 2, &no, Kured, true),
-        ("a refusal of another after a go", written("go", 2, "kured", 1), 2, &no, Elsewhere, false),
-        ("a go after a refusal", written("maint: a", 2, "kured", 1), 2, &go, Kured, false),
+        ("a denial after an allow", written("go", 2, "kured", 1), 2, &no, Kured, true),
+        ("a denial to another client after an allow", written("go", 2, "kured", 1), 2, &no, Elsewhere, false),
+        ("an allow after a denial", written("maint: a", 2, "kured", 1), 2, &go, Kured, false),
         ("an older view", written("maint: a", 3, "kured", 6_000), 2, &no, Kured, false),
         ("garbage", Some("yes".to_owned()), 2, &no, Kured, true),
     ];
@@ -196,7 +196,7 @@ fn writes_the_annotation_only_when_due() {
         let expected = due.then(|| LastQuery { at: now(), answer: decision.message(), epoch, source });
         assert_eq!(query_annotation(&record, decision, source, now()), expected, "{row}");
     }
-    // Over, while kured may still act on what it heard.
+    // A finished run whose withdrawn grant kured may still act on.
     let mut record = attempt("x", None, "Failed", 60);
     let closing = crate::api::record::WithdrawnGrant { taken_at: None, epoch: 2, pod: String::new(), used: false };
     record.status.as_mut().expect("one").kured =

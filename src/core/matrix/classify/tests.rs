@@ -1,4 +1,4 @@
-//! Every answer that was measured or read in source, and its verdict.
+//! Tests the verdict for every known API server response.
 
 use super::*;
 
@@ -37,7 +37,7 @@ fn ready() -> Readiness {
     Readiness::Ready
 }
 
-/// Checks the rows and says how many there are.
+/// Checks the rows and returns their count.
 fn check(rows: Vec<(&str, CellResult, CellVerdict, &str)>) -> usize {
     let count = rows.len();
     for (row, (verdict, detail), expected, part) in rows {
@@ -60,20 +60,25 @@ fn fresh_dials() -> usize {
     let dial = |result: ProbeResult| fresh_dial(&result, &ready());
     let cut = |text: &str| format!("error dialing backend: {text}");
     check(vec![
-        ("whole", dial(raw(404, false, "text/plain", "404 page not found\n")), Green, "fresh connection"),
-        ("whole, charset", dial(raw(404, false, "text/plain; charset=utf-8", "404 page not found\n")), Green, "fresh"),
+        ("reachable", dial(raw(404, false, "text/plain", "404 page not found\n")), Green, "fresh connection"),
+        (
+            "reachable, with a charset",
+            dial(raw(404, false, "text/plain; charset=utf-8", "404 page not found\n")),
+            Green,
+            "fresh",
+        ),
         ("cut, tunnel refused", dial(status(500, &cut(NO_TUNNEL), "")), Broken, "no tunnel from this API server"),
         (
             "cut, packets dropped",
             dial(status(500, &cut("dial tcp 10.79.0.3:10250: i/o timeout"), "")),
             Broken,
-            "the node does not answer",
+            "the node does not respond",
         ),
         (
             "kubelet stopped, direct",
             dial(status(500, &cut("dial tcp 10.79.0.3:10250: connect: connection refused"), "")),
             Broken,
-            "the kubelet does not listen",
+            "the kubelet is not listening",
         ),
         (
             "egress proxy dead",
@@ -106,13 +111,13 @@ fn fresh_dials() -> usize {
             "kubelet refuses 401",
             dial(raw(401, false, "text/plain", "Unauthorized")),
             Unhealthy,
-            "kubelet refuses this API server",
+            "rejects this API server",
         ),
         (
             "kubelet refuses 403",
             dial(raw(403, false, "text/plain", "Forbidden (user=k, verb=get)")),
             Unhealthy,
-            "path is whole",
+            "kubelet is reachable",
         ),
         ("load balancer 502", dial(raw(502, false, "text/html", "<html>bad gateway</html>")), Unknown, "neither"),
         (
@@ -127,24 +132,29 @@ fn fresh_dials() -> usize {
             "text 404 of the API server",
             dial(raw(404, true, "text/plain", "404 page not found\n")),
             Unknown,
-            "proves nothing",
+            "inconclusive",
         ),
-        ("node unknown", dial(status(404, "nodes \"node-9\" not found", "NotFound")), Unknown, "knows no such node"),
+        (
+            "node unknown",
+            dial(status(404, "nodes \"node-9\" not found", "NotFound")),
+            Unknown,
+            "node not found on this API server",
+        ),
         (
             "forbidden",
             dial(status(403, "nodes \"node-3\" is forbidden: cannot get resource \"nodes/proxy\"", "Forbidden")),
             Unknown,
             "`get` `nodes/proxy`",
         ),
-        ("token rejected", dial(status(401, "Unauthorized", "Unauthorized")), Unknown, "rejects our credentials"),
+        ("token rejected", dial(status(401, "Unauthorized", "Unauthorized")), Unknown, "rejects maint's credentials"),
         ("throttled", dial(status(429, "too many requests", "TooManyRequests")), Unknown, "throttled"),
-        ("bad request", dial(status(400, "Upgrade request required", "BadRequest")), Unknown, "proves nothing"),
+        ("bad request", dial(status(400, "Upgrade request required", "BadRequest")), Unknown, "inconclusive"),
         ("200: the header was lost", dial(raw(200, true, "text/plain", "ok")), Unknown, "Upgrade header lost"),
         ("204", dial(raw(204, true, "", "")), Unknown, "Upgrade header lost"),
         ("101", dial(raw(101, false, "", "")), Unknown, "Upgrade header lost"),
         ("HTTP/2, 404", dial(http_2(404)), Unknown, "HTTP/2"),
         ("HTTP/2, 200", dial(http_2(200)), Unknown, "Upgrade header lost"),
-        ("a redirect", dial(raw(302, true, "", "")), Unknown, "proves nothing"),
+        ("a redirect", dial(raw(302, true, "", "")), Unknown, "inconclusive"),
         ("HTTP/2, the header refused", dial(http_2(400)), Unknown, "HTTP/2"),
         (
             "without credentials",
@@ -169,7 +179,7 @@ fn fresh_dials() -> usize {
     ])
 }
 
-/// No response is the path's fault only if the server works.
+/// A missing response is the path's fault only if the API server is ready.
 fn without_response_cases() -> usize {
     use CellVerdict::{Broken, ServerDown, Unknown};
     let late = ProbeResult::TimedOut { seconds: 12 };
@@ -186,16 +196,21 @@ fn without_response_cases() -> usize {
                 "late, server ready",
                 classify(&late, &ready()),
                 Broken,
-                "no answer within 12 s, while the API server itself is ready",
+                "no response within 12s, although the API server is ready",
             ),
             ("late, server not ready", classify(&late, &not_ready), ServerDown, "not ready (etcd)"),
-            ("late, server not ready and mute", classify(&late, &no_details), ServerDown, "says that it is not ready"),
-            ("late, server away", classify(&late, &down), ServerDown, "does not answer: connection refused"),
-            ("late, server not known", classify(&late, &unsure), Unknown, "not known (HTTP 403)"),
+            (
+                "late, server not ready without details",
+                classify(&late, &no_details),
+                ServerDown,
+                "the API server is not ready",
+            ),
+            ("late, server down", classify(&late, &down), ServerDown, "does not respond: connection refused"),
+            ("late, server not known", classify(&late, &unsure), Unknown, "unknown (HTTP 403)"),
             ("refused, server ready", classify(&refused, &ready()), Broken, "Connection refused"),
-            ("refused, server away", classify(&refused, &down), ServerDown, "does not answer"),
-            ("certificate", classify(&tls, &ready()), ServerDown, "certificate fails: certificate expired"),
-            ("never sent", classify(&skipped, &ready()), Unknown, "not asked: still in flight"),
+            ("refused, server down", classify(&refused, &down), ServerDown, "does not respond"),
+            ("certificate", classify(&tls, &ready()), ServerDown, "the API server's certificate: certificate expired"),
+            ("never sent", classify(&skipped, &ready()), Unknown, "not probed: still in flight"),
         ])
     };
     rows(fresh_dial) + rows(health) + rows(pod_log)
@@ -208,10 +223,10 @@ fn healthz_cases() -> usize {
     let unreachable = |text: &str| status(503, &format!("error trying to reach service: {text}"), "ServiceUnavailable");
     let checks = "[+]ping ok\n[+]log ok\n[-]syncloop failed: reason withheld\nhealthz check failed\n";
     check(vec![
-        ("ok", classify(raw(200, true, "text/plain", "ok")), Green, "healthz says ok"),
+        ("ok", classify(raw(200, true, "text/plain", "ok")), Green, "healthz ok"),
         ("ok with a line end", classify(raw(200, true, "text/plain", "ok\n")), Green, "ok"),
-        ("200 without ok", classify(raw(200, true, "text/html", "<html>welcome</html>")), Unknown, "without saying ok"),
-        ("200 and empty", classify(raw(200, true, "", "")), Unknown, "without saying ok"),
+        ("200 without ok", classify(raw(200, true, "text/html", "<html>welcome</html>")), Unknown, "did not return ok"),
+        ("200 and empty", classify(raw(200, true, "", "")), Unknown, "did not return ok"),
         ("unhealthy", classify(raw(500, true, "text/plain", checks)), Unhealthy, "not healthy: syncloop failing"),
         ("500 of something else", classify(raw(500, false, "text/plain", "oops")), Unknown, "neither"),
         ("500 Status", classify(status(500, "Get \"https://10.79.0.3:10250/healthz\": EOF", "")), Broken, "EOF"),
@@ -228,20 +243,20 @@ fn healthz_cases() -> usize {
             "misrouted",
             classify(unreachable("x509: certificate is valid for 10.0.0.1, 127.0.0.1, not 10.0.0.3")),
             Broken,
-            "another kubelet answered",
+            "another kubelet responded",
         ),
         (
             "kubelet down",
             classify(unreachable("dial tcp 10.79.0.3:10250: connect: connection refused")),
             Broken,
-            "does not listen",
+            "is not listening",
         ),
         ("no route", classify(unreachable("dial tcp 10.79.0.3:10250: connect: no route to host")), Broken, "no route"),
         (
             "dial timed out",
             classify(unreachable("dial tcp 10.79.0.3:10250: i/o timeout")),
             Broken,
-            "node does not answer",
+            "node does not respond",
         ),
         (
             "supervisor",
@@ -255,7 +270,7 @@ fn healthz_cases() -> usize {
             Broken,
             "own tunnel",
         ),
-        ("frozen kubelet", classify(unreachable("http2: client connection lost")), Broken, "went dead"),
+        ("frozen kubelet", classify(unreachable("http2: client connection lost")), Broken, "was lost"),
         (
             "old k3s",
             classify(raw(502, true, "text/plain", "failed to find Session for client w2")),
@@ -263,8 +278,13 @@ fn healthz_cases() -> usize {
             "no tunnel",
         ),
         ("load balancer", classify(raw(503, false, "text/html", "<html>")), Unknown, "neither"),
-        ("token rejected", classify(status(401, "Unauthorized", "Unauthorized")), Unknown, "rejects our credentials"),
-        ("kubelet refuses 401", classify(raw(401, true, "text/plain", "Unauthorized")), Unhealthy, "kubelet refuses"),
+        (
+            "token rejected",
+            classify(status(401, "Unauthorized", "Unauthorized")),
+            Unknown,
+            "rejects maint's credentials",
+        ),
+        ("kubelet refuses 401", classify(raw(401, true, "text/plain", "Unauthorized")), Unhealthy, "kubelet rejects"),
         (
             "forbidden",
             classify(status(403, "cannot get resource \"nodes/proxy\"", "Forbidden")),
@@ -280,15 +300,15 @@ fn healthz_cases() -> usize {
                 "Forbidden (user=kube-apiserver, verb=get, resource=nodes, subresource(s)=[proxy])",
             )),
             Unhealthy,
-            "the kubelet refuses this API server",
+            "the kubelet rejects this API server",
         ),
-        ("node gone", classify(status(404, "nodes \"node-9\" not found", "NotFound")), Unknown, "knows no such node"),
         (
-            "healthz not served",
-            classify(raw(404, true, "text/plain", "404 page not found\n")),
+            "node gone",
+            classify(status(404, "nodes \"node-9\" not found", "NotFound")),
             Unknown,
-            "proves nothing",
+            "node not found on this API server",
         ),
+        ("healthz not served", classify(raw(404, true, "text/plain", "404 page not found\n")), Unknown, "inconclusive"),
         ("throttled", classify(status(429, "slow down", "TooManyRequests")), Unknown, "throttled"),
     ])
 }
@@ -299,48 +319,53 @@ fn pod_logs() -> usize {
     let classify = |result: ProbeResult| pod_log(&result, &ready());
     let get = |text: &str| status(500, &format!("Get \"https://10.79.0.3:10250/containerLogs/probe/p/c\": {text}"), "");
     assert!(dial_failed(&get(NO_TUNNEL)) && !dial_failed(&get("stream error")));
-    assert!(!dial_failed(&raw(200, true, "text/plain", "dial tcp")), "that is the pod's own word");
+    assert!(!dial_failed(&raw(200, true, "text/plain", "dial tcp")), "this text is log content");
     check(vec![
-        ("whole", classify(raw(200, true, "text/plain", "a")), Green, "served a pod's log"),
+        ("reachable", classify(raw(200, true, "text/plain", "a")), Green, "served a pod's log"),
         ("an empty log", classify(raw(200, true, "text/plain", "")), Green, "served"),
-        ("somebody else's 200", classify(raw(200, false, "text/html", "<html>")), Unknown, "(HTTP 200)"),
-        ("a pod without a node", classify(raw(204, true, "", "")), Unknown, "no log"),
-        ("load balancer", classify(raw(503, false, "text/html", "<html>")), Unknown, "not the API server's"),
+        ("a 200 from another server", classify(raw(200, false, "text/html", "<html>")), Unknown, "(HTTP 200)"),
+        ("a pod without a node", classify(raw(204, true, "", "")), Unknown, "not a pod log"),
+        ("load balancer", classify(raw(503, false, "text/html", "<html>")), Unknown, "not from the API server"),
         ("cut", classify(get(NO_TUNNEL)), Broken, "no tunnel"),
-        ("frozen, warm", classify(get("http2: client connection lost")), Broken, "went dead"),
+        ("frozen, warm", classify(get("http2: client connection lost")), Broken, "was lost"),
         ("frozen, cold", classify(get("net/http: TLS handshake timeout")), Broken, "TLS handshake timeout"),
         ("no address", classify(status(500, "no preferred addresses found", "")), Broken, "Node has no address"),
-        ("not of the path", classify(status(500, "etcdserver: request timed out", "")), Unknown, "proves nothing"),
-        ("kubelet refuses", classify(status(403, "Forbidden (user=k) ( pods/log p)", "")), Unhealthy, "refuses"),
+        ("an unrelated failure", classify(status(500, "etcdserver: request timed out", "")), Unknown, "inconclusive"),
+        (
+            "kubelet refuses",
+            classify(status(403, "Forbidden (user=k) ( pods/log p)", "")),
+            Unhealthy,
+            "kubelet rejects",
+        ),
         ("forbidden", classify(status(403, "cannot get resource \"pods/log\"", "")), Unknown, "`get` `pods/log`"),
-        ("token rejected", classify(status(401, "Unauthorized", "")), Unknown, "rejects our credentials"),
+        ("token rejected", classify(status(401, "Unauthorized", "")), Unknown, "rejects maint's credentials"),
         ("pod gone", classify(status(404, "pods \"p\" not found", "NotFound")), Unknown, "the pod is gone"),
-        ("not started", classify(status(400, "container is waiting to start", "")), Unknown, "does not run"),
+        ("not started", classify(status(400, "container is waiting to start", "")), Unknown, "is not running"),
     ])
 }
 
-/// Green needs both.
+/// A cell passes only if both requests do.
 fn both_reads() -> usize {
     use CellVerdict::{Broken, Green, ServerDown, Unhealthy, Unknown};
     let result_of = |verdict: CellVerdict| (verdict, format!("it is {verdict}"));
     check(vec![
-        ("both", cell(result_of(Green), Some(result_of(Green))), Green, "fresh dial whole, healthz ok"),
+        ("both", cell(result_of(Green), Some(result_of(Green))), Green, "fresh dial ok, healthz ok"),
         (
-            "the lie",
+            "a stale connection",
             cell(result_of(Broken), Some(result_of(Green))),
             Broken,
-            "healthz still says ok, over an old connection",
+            "healthz still passes over an old connection",
         ),
-        ("dial alone", cell(result_of(Green), None), Unknown, "healthz was not asked"),
+        ("dial alone", cell(result_of(Green), None), Unknown, "healthz was not probed"),
         (
-            "sick kubelet",
+            "unhealthy kubelet",
             cell(result_of(Green), Some(result_of(Unhealthy))),
             Unhealthy,
-            "the fresh dial is whole, but healthz: it is unhealthy",
+            "fresh dial ok, but healthz: it is unhealthy",
         ),
         ("old connection dead", cell(result_of(Green), Some(result_of(Broken))), Broken, "but healthz"),
         ("health unknown", cell(result_of(Green), Some(result_of(Unknown))), Unknown, "but healthz"),
-        ("dial failed, health not asked", cell(result_of(Broken), None), Broken, "it is broken"),
+        ("dial failed, health not probed", cell(result_of(Broken), None), Broken, "it is broken"),
         ("unknown and broken", cell(result_of(Unknown), Some(result_of(Broken))), Broken, "it is broken"),
         ("broken and unhealthy", cell(result_of(Broken), Some(result_of(Unhealthy))), Broken, "it is broken"),
         (
@@ -353,7 +378,7 @@ fn both_reads() -> usize {
     ])
 }
 
-/// An API server's own answer.
+/// The `/readyz` request.
 fn readyz_cases() -> usize {
     let body = "[+]ping ok\n[-]etcd failed: reason withheld\n[-]poststarthook/rbac failed: reason withheld\nreadyz check failed\n";
     let not_ready =
@@ -370,7 +395,7 @@ fn readyz_cases() -> usize {
         (
             "late",
             ProbeResult::TimedOut { seconds: 5 },
-            Readiness::Unreachable { detail: "no answer within 5 s".to_owned() },
+            Readiness::Unreachable { detail: "no response within 5s".to_owned() },
         ),
         (
             "refused",

@@ -1,4 +1,4 @@
-//! Table of what sweeps mean.
+//! Tests for the diagnosis of sweeps.
 
 use super::super::history::path_histories;
 use super::super::testing::matrix;
@@ -15,173 +15,188 @@ fn diagnose_sweeps(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnos
 
 #[test]
 fn shapes_and_sentences() {
-    // Name, sweeps, nodes whose readiness is known, the word for all, the sentence of the first problem (or its beginning).
+    // Name, sweeps, known node readiness, overall shape, and a prefix of the first problem's sentence.
     type Row = (&'static str, &'static [&'static [&'static str]], &'static [(&'static str, bool)], Shape, &'static str);
     let rows: [Row; 25] = [
-        ("whole", &[&["...", "...", "..."]], &[], Shape::Healthy, ""),
+        ("healthy", &[&["...", "...", "..."]], &[], Shape::Healthy, ""),
         (
-            "B02: one pair of which the tunnel is gone",
+            "one path without a tunnel",
             &[&[".x.", "...", "..."]],
             &[],
             Shape::Pair,
-            "API server s1 has no session to s2's agent; every other pair works; making s2's agent connect again (on k3s: restart k3s-agent there, on a server k3s) is what helped in known cases; maint will not do it",
+            "API server s1 has no session to s2's agent; all other paths work; try reconnecting s2's agent (on \
+             k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically",
         ),
         (
-            "one pair without a tunnel's text",
+            "one path with an error that is not from a tunnel",
             &[&["...r.", ".....", "....."]],
             &[],
             Shape::Pair,
-            "API server s1 does not reach the kubelet of node a4 by a fresh connection; every other pair works; making a4's agent connect again",
+            "API server s1 cannot open a connection to the kubelet on a4; all other paths work; try \
+             reconnecting a4's agent",
         ),
         (
-            "the text of a tunnel, and nobody who reaches that kubelet",
+            "a tunnel error, and no API server reaches the kubelet",
             &[&["...x.", "...? ", "...? "]],
             &[],
             Shape::Pair,
-            "API server s1 does not reach the kubelet of node a4 by a fresh connection; every other pair that could be asked works",
+            "API server s1 cannot open a connection to the kubelet on a4; all other evaluated paths work",
         ),
         (
             "the diagonal alone",
             &[&["x..", "...", "..."]],
             &[],
             Shape::Pair,
-            "API server s1 does not reach the kubelet of node s1 by a fresh connection; every other pair works; both are on one node, where k3s uses no tunnel, so the kubelet of s1 is the suspect",
+            "API server s1 cannot open a connection to the kubelet on s1; all other paths work; both are on the \
+             same node, where k3s uses no tunnel, so try restarting the kubelet on s1",
         ),
         (
             "a column, its own API server excepted",
             &[&["..x", "..x", "..."]],
             &[],
             Shape::Column,
-            "no other API server than its own reaches the kubelet of node s3 by a fresh connection; every other pair works; its own API server needs no tunnel to it, so the tunnels of s3 are the suspect and not its kubelet",
+            "only the API server on s3 can open a connection to its kubelet; all other paths work; the local \
+             API server needs no tunnel, so the likely cause is the tunnels of s3, not its kubelet",
         ),
         (
             "a dead agent",
             &[&["...x.", "...x.", "...x."]],
             &[],
             Shape::Column,
-            "no API server reaches the kubelet of node a4 by a fresh connection; every other pair works; the kubelet or agent of a4 is down, or its network is: starting it again is what is left; maint will not do it",
+            "no API server can open a connection to the kubelet on a4; all other paths work; the kubelet, agent \
+             or network of a4 is down; try restarting it; maint does not fix this automatically",
         ),
         (
             "the same, and the node is not Ready",
             &[&["...x.", "...x.", "...x."]],
             &[("a4", false), ("a5", true)],
             Shape::Column,
-            "no API server reaches the kubelet of node a4 by a fresh connection; every other pair works; node a4 is not Ready, so its kubelet is down or its network is",
+            "no API server can open a connection to the kubelet on a4; all other paths work; node a4 is not \
+             Ready, so its kubelet or network is down",
         ),
         (
-            "the same, and the node is Ready: its kubelet reports, so nothing of ours reaches it",
+            "the same, and the node is Ready",
             &[&["...x.", "...x.", "...x."]],
             &[("a4", true)],
             Shape::Column,
-            "no API server reaches the kubelet of node a4 by a fresh connection; every other pair works; node a4 is Ready all the same, so its tunnels or its port 10250 are the suspect",
+            "no API server can open a connection to the kubelet on a4; all other paths work; node a4 is Ready, \
+             so check its tunnels and port 10250",
         ),
         (
             "a dead kubelet of a server: the diagonal too",
             &[&["..x", "..x", "..x"]],
             &[],
             Shape::Column,
-            "no API server reaches the kubelet of node s3",
+            "no API server can open a connection to the kubelet on s3",
         ),
         (
-            "B01: a late server",
+            "a late server",
             &[&[".xx", "...", "..."]],
             &[],
             Shape::Row,
-            "API server s1 reaches no other node's kubelet by a fresh connection; every other pair works; s1 came late and its peers never dialled it: restarting k3s on s1, else k3s or k3s-agent on its peers, one at a time, is what helped in known cases; maint will not do it",
+            "API server s1 cannot open a connection to any other node's kubelet; all other paths work; s1 \
+             probably started late and its peers never connected to it; try restarting k3s on s1, then k3s or \
+             k3s-agent on its peers, one at a time; maint does not fix this automatically",
         ),
         (
             "everything",
             &[&[".xx", "x.x", "xx."]],
             &[],
             Shape::Everything,
-            "no API server reaches any other node's kubelet by a fresh connection; everything at once: the network, TLS or rights",
+            "no API server can open a connection to any other node's kubelet; no single node is at fault, so \
+             check the network, TLS and permissions",
         ),
         (
-            "two pairs: no word on the others",
+            "two paths: no note on the others",
             &[&[".x.", "..x", "..."]],
             &[],
             Shape::Several,
-            "API server s1 has no session to s2's agent; making s2's agent connect again",
+            "API server s1 has no session to s2's agent; try reconnecting s2's agent",
         ),
         (
             "two dead agents",
             &[&["...xx", "...xx", "...xx"]],
             &[],
             Shape::Several,
-            "no API server reaches the kubelet of node a4",
+            "no API server can open a connection to the kubelet on a4",
         ),
         (
-            "a server that does not answer, its kubelet too",
+            "an API server that does not respond",
             &[&["ddd", "...", "..."]],
             &[],
             Shape::ServerDown,
-            "API server s1 does not answer, so no kubelet is reached through it; bringing it back is for a person, maint will not do it",
+            "API server s1 does not respond, so no kubelet is reachable through it; restore the API server; \
+             maint does not fix this automatically",
         ),
         (
             "a node that is off: its API server and its column",
             &[&["ddd", "x..", "x.."]],
             &[("s1", false)],
             Shape::Several,
-            "API server s1 does not answer",
+            "API server s1 does not respond",
         ),
         (
             "an unhealthy kubelet",
             &[&["..u", "..u", "..u"]],
             &[],
             Shape::Unhealthy,
-            "the kubelet of node s3 is reached through API server s1, s2, s3, and does not answer that it is healthy",
+            "the kubelet on s3 is reachable through API server s1, s2, s3 but does not report healthy",
         ),
         (
-            "nothing proven, and a pair not judged",
+            "nothing broken and one path unknown",
             &[&["...", ".?.", "..."]],
             &[],
             Shape::Unknown,
-            "1 of 9 pairs could not be judged: API server s2 to node s2 (forbidden: the probe needs the right to `get` `nodes/proxy`); what could not be asked is not fine",
+            "1 of 9 paths could not be evaluated: API server s2 to node s2 (forbidden: the probe needs \
+             permission to `get` `nodes/proxy`); an unverified path does not count as reachable",
         ),
         (
-            "a broken pair wins over one that was not judged",
+            "a broken path takes precedence over an unknown one",
             &[&[".x.", "..?", "..."]],
             &[],
             Shape::Pair,
-            "API server s1 has no session to s2's agent; every other pair that could be asked works",
+            "API server s1 has no session to s2's agent; all other evaluated paths work",
         ),
         (
-            "a row and a column of one node's part only",
+            "a partial sweep around one node",
             &[&["   .", "   x", "   ."]],
             &[],
             Shape::Pair,
-            "API server s2 has no session to a4's agent; every other pair that could be asked works",
+            "API server s2 has no session to a4's agent; all other evaluated paths work",
         ),
         (
-            "it broke while it was asked",
+            "broke between sweeps",
             &[&["...", "...", "..."], &[".x.", "...", "..."]],
             &[],
             Shape::Pair,
-            "API server s1 has no session to s2's agent; every other pair works",
+            "API server s1 has no session to s2's agent; all other paths work",
         ),
         (
-            "it comes and goes, and is broken in the last sweep",
+            "flapping, and broken in the last sweep",
             &[&[".x.", "...", "..."], &["...", "...", "..."], &[".x.", "...", "..."]],
             &[],
             Shape::Pair,
-            "API server s1 has no session to s2's agent; it comes and goes (not whole in 2 of 3 sweeps); every other pair works",
+            "API server s1 has no session to s2's agent; it is flapping (failed in 2 of 3 sweeps); all other \
+             paths work",
         ),
         (
-            "it comes and goes, and is whole in the last sweep",
+            "flapping, and reachable in the last sweep",
             &[&["...", "...", "..."], &[".x.", "...", "..."], &["...", "...", "..."]],
             &[],
             Shape::Flapping,
-            "pairs come and go: s1 to s2 (API server to node), whole in the last sweep; a tunnel that comes and goes is not proven by one green sweep",
+            "flapping paths (API server to node), reachable in the last sweep: s1 to s2; one passing sweep does \
+             not verify a flapping tunnel",
         ),
         (
             "it healed",
             &[&[".x.", "x..", "..."], &["...", "...", "..."]],
             &[],
             Shape::Healed,
-            "pairs healed while they were asked: s1 to s2, s2 to s1 (API server to node); after a boot tunnels come and go",
+            "paths that recovered between sweeps (API server to node): s1 to s2, s2 to s1; tunnels flap for a \
+             few minutes after a boot",
         ),
         (
-            "not judged in between changes nothing",
+            "an unknown result in between has no effect",
             &[&["...", "...", "..."], &[".?.", "...", "..."], &["...", "...", "..."]],
             &[],
             Shape::Healthy,
@@ -200,7 +215,7 @@ fn shapes_and_sentences() {
 
 #[test]
 fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
-    // All 4^6 ways of two API servers and three nodes.
+    // All 4^6 combinations for two API servers and three nodes.
     const SIGNS: [char; 4] = ['.', 'x', 'u', '?'];
     let mut count = 0;
     for number in 0..4_usize.pow(6) {
@@ -217,7 +232,7 @@ fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
         let reported: BTreeSet<PathId> = diagnosis.problems.iter().flat_map(|problem| problem.pairs.clone()).collect();
         assert_eq!(reported, failed, "{number}");
         for problem in diagnosis.problems.iter().filter(|problem| problem.is_broken()) {
-            assert!(problem.advice.ends_with("maint will not do it"), "{number}: {}", problem.advice);
+            assert!(problem.advice.ends_with("maint does not fix this automatically"), "{number}: {}", problem.advice);
         }
         let broken = diagnosis.problems.iter().any(Problem::is_broken);
         let expected = (failed.is_empty(), broken);

@@ -1,4 +1,4 @@
-//! What the API does with an act: guards, managed fields, evictions, fixed names.
+//! The fake API that applies effects, with preconditions, managed fields, evictions and fixed pod names.
 
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::drain::{Eviction, EvictionResponse, EvictionResult};
 use crate::plan::{Effect, FINALIZER, LockChange, Rejection};
 
 impl Scene {
-    /// Does what the API would do.
+    /// Applies an effect as the API server would.
     pub(super) fn perform(&mut self, effect: &Effect) -> Result<(), String> {
         if let Some(pod) = effect.created_pod().filter(|_| self.cluster.rejects_pods) {
             let count = self.rejection.as_ref().map_or(0, |known| known.count) + 1;
@@ -35,7 +35,7 @@ impl Scene {
             Effect::Uncordon { node, resource_version } => {
                 self.guard(node, resource_version)?;
                 let line = self.node_line();
-                assert_eq!(line, "cordoned by maint, owned", "uncordoned what is not ours");
+                assert_eq!(line, "cordoned by maint, owned", "removed a foreign cordon");
                 self.assert_nothing_is_under_way();
                 assert_eq!(self.owner().expect("an owner")["maintenance"], UID);
                 self.cordon(node, false, names::FIELD_MANAGER);
@@ -97,7 +97,7 @@ impl Scene {
         Ok(())
     }
 
-    /// It is never written over while it is neither free nor ours; of kured's own entry one flag is changed.
+    /// Asserts that another holder's entry is never overwritten. Only one flag of kured's own entry may change.
     fn assert_lock_change_is_allowed(set: &crate::plan::SetLock) {
         let read = |text: &Option<String>| -> Option<serde_json::Value> {
             text.as_ref().map(|text| serde_json::from_str(text).expect("a lock that can be read"))

@@ -1,4 +1,4 @@
-//! What holds a wish up is remembered by its record, and told in the same words wherever it is told.
+//! The status retains what blocks a request, and every output describes it in the same way.
 
 use serde_json::json;
 
@@ -12,7 +12,7 @@ use crate::gates::BatchEvaluation;
 use crate::report::{self, FindingReport, findings};
 use crate::state::fill_since_from_request;
 
-/// A wish for a node on hold: nothing in the cluster tells since when.
+/// A request for a node on hold. Nothing in the cluster shows when the hold started.
 fn held() -> Simulation {
     let mut sim = Simulation::new(spec("reboot", "pod"));
     let hold = json!({"by": "ben", "reason": "disk swap", "until": "2026-12-01T08:00:00Z"});

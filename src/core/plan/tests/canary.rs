@@ -1,4 +1,4 @@
-//! The canary: how its pod ends, what people say meanwhile, and that it is never left.
+//! Tests of the canary: pod results, operator commands while it runs, and cleanup.
 
 use serde_json::{Value, json};
 
@@ -8,12 +8,12 @@ use super::world::Scene;
 use crate::api::Phase::{Held, Settling, Verifying};
 use crate::api::{SourceId, names};
 
-/// What becomes of a canary's pod.
+/// The behavior of a canary pod.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum CanaryBehavior {
-    /// It ends in this phase, with so many of 200 queries over UDP answered.
+    /// Ends in this phase, with this many of 200 UDP queries answered.
     Counts(&'static str, i64),
-    /// It ends in this phase with these words.
+    /// Ends in this phase with this termination message.
     Outputs(&'static str, &'static str),
     NeverPulls,
     Refused,
@@ -78,14 +78,14 @@ fn repair(sim: &mut Simulation) {
     passing(&mut sim.scene);
 }
 
-/// A pod that passed, of another record with the same name.
+/// A passed pod with the same name that belongs to another Maintenance.
 fn stale(sim: &mut Simulation) {
     repair(sim);
     sim.scene.create_canary("maint-worker2-1", "another/1").expect("created");
     lossy(&mut sim.scene);
 }
 
-/// A request that had no answer takes effect after the run's end.
+/// A create request without a response takes effect after the run has ended.
 fn comes_late(sim: &mut Simulation) {
     sim.run_until(crate::api::Phase::Cancelled, 3);
     repair(sim);
@@ -105,7 +105,7 @@ const OURS: &str = "cordoned by maint, owned";
 const HELD: &str = "started:info held:critical";
 const HEALED: &str = "started:info held:critical finished:info";
 
-/// Also played with a crash at every turn.
+/// Also run with a crash at every step.
 #[rustfmt::skip]
 pub(super) const PASSES: &[Row] = &[
     Row { name: "the canary passes", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 198)), events: &[], end: "Succeeded Proven", effects: then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"), node: "schedulable", messages: "started:info finished:info", text: ", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200" },
@@ -113,24 +113,24 @@ pub(super) const PASSES: &[Row] = &[
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "losses hold, and green gates do not heal that", spec: program, setup: lossy, events: &[(Held, 1, repair)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed: DNS at 10.43.0.10:53 answered UDP 150/200" },
+    Row { name: "lost queries hold the run although the gates pass", spec: program, setup: lossy, events: &[(Held, 1, repair)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed: DNS at 10.43.0.10:53 answered UDP 150/200" },
     Row { name: "success with one loss too many", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 197)), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "UDP 197/200" },
     Row { name: "success without a result", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Succeeded", "{}")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "no result" },
     Row { name: "it cannot run", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Failed", "exec format\n  error\n")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Failed (exec format error)" },
     Row { name: "it never ends", spec: program, setup: stuck, events: &[], end: "Held CanaryTimedOut", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Pending (ImagePullBackOff: no route)" },
-    Row { name: "it may not be created", spec: program, setup: refused, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "is deploy/canary applied?" },
-    Row { name: "it cannot be read", spec: program, setup: |scene| { passing(scene); scene.cluster.unreadable.insert(SourceId::CanaryPods); }, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "could not be read" },
-    Row { name: "another pod of its name proves nothing", spec: program, setup: lossy, events: &[(Verifying, 0, stale)], end: "Held CanaryFailed", effects: then!(" delete-canary create-canary delete-canary"), node: OURS, messages: HELD, text: "UDP 150/200" },
-    Row { name: "resume tries anew, before the old pod is gone", spec: program, setup: lossy, events: &[(Held, 0, repair), (Held, 0, resume)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: HEALED, text: "canary passed" },
-    Row { name: "resume, and it is stuck again", spec: program, setup: stuck, events: &[(Held, 1, resume)], end: "Held CanaryTimedOut", effects: then!(" create-canary delete-canary create-canary delete-canary"), node: OURS, messages: "started:info held:critical held:critical", text: "did not end in time" },
-    Row { name: "switched off alone it still holds", spec: program, setup: lossy, events: &[(Held, 0, |sim| sim.scene.settings.canary.enabled = false)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed" },
-    Row { name: "a new boot is tried anew", spec: program, setup: lossy, events: &[(Held, 1, repair), (Held, 0, power_loss)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: "started:info held:critical finished:warning", text: "canary passed" },
-    Row { name: "also while it settles", spec: program, setup: passing, events: &[(Settling, 0, |sim| lossy(&mut sim.scene)), (Settling, 0, power_loss)], end: "Held CanaryFailed", effects: then!(" create-canary uncordon delete-canary create-canary delete-canary"), node: "schedulable", messages: HELD, text: "No cordon of ours" },
-    Row { name: "accepted while it is at work", spec: program, setup: stuck, events: &[(Verifying, 8, resume_accept)], end: "Succeeded AcceptedUnproven", effects: then!(" create-canary uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info finished:warning", text: "canary called off" },
-    Row { name: "its node goes", spec: program, setup: stuck, events: &[(Verifying, 8, remove_node)], end: "Failed NodeReplaced", effects: then!(" create-canary delete-canary remove-finalizer"), node: "gone", messages: "started:info backed-out:warning", text: "is gone" },
-    Row { name: "its pod comes after the end", spec: program, setup: refused, events: &[(Held, 0, cancel_accept), (Held, 0, comes_late)], end: "Cancelled AcceptedUnproven", effects: then!(" uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info held:critical backed-out:warning", text: "unproven" },
+    Row { name: "it may not be created", spec: program, setup: refused, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "check that deploy/canary is applied" },
+    Row { name: "it cannot be read", spec: program, setup: |scene| { passing(scene); scene.cluster.unreadable.insert(SourceId::CanaryPods); }, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "cannot read the pods" },
+    Row { name: "another pod with the same name does not count", spec: program, setup: lossy, events: &[(Verifying, 0, stale)], end: "Held CanaryFailed", effects: then!(" delete-canary create-canary delete-canary"), node: OURS, messages: HELD, text: "UDP 150/200" },
+    Row { name: "resume retries before the old pod is gone", spec: program, setup: lossy, events: &[(Held, 0, repair), (Held, 0, resume)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: HEALED, text: "canary passed" },
+    Row { name: "resume, and it is stuck again", spec: program, setup: stuck, events: &[(Held, 1, resume)], end: "Held CanaryTimedOut", effects: then!(" create-canary delete-canary create-canary delete-canary"), node: OURS, messages: "started:info held:critical held:critical", text: "canary timed out" },
+    Row { name: "disabling the canary does not release the run", spec: program, setup: lossy, events: &[(Held, 0, |sim| sim.scene.settings.canary.enabled = false)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed" },
+    Row { name: "a new boot gets a new attempt", spec: program, setup: lossy, events: &[(Held, 1, repair), (Held, 0, power_loss)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: "started:info held:critical finished:warning", text: "canary passed" },
+    Row { name: "also while it settles", spec: program, setup: passing, events: &[(Settling, 0, |sim| lossy(&mut sim.scene)), (Settling, 0, power_loss)], end: "Held CanaryFailed", effects: then!(" create-canary uncordon delete-canary create-canary delete-canary"), node: "schedulable", messages: HELD, text: "not cordoned by maint" },
+    Row { name: "accepted while it is running", spec: program, setup: stuck, events: &[(Verifying, 8, resume_accept)], end: "Succeeded AcceptedUnproven", effects: then!(" create-canary uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info finished:warning", text: "canary aborted" },
+    Row { name: "the node is deleted", spec: program, setup: stuck, events: &[(Verifying, 8, remove_node)], end: "Failed NodeReplaced", effects: then!(" create-canary delete-canary remove-finalizer"), node: "gone", messages: "started:info backed-out:warning", text: "was deleted or replaced" },
+    Row { name: "its pod comes after the end", spec: program, setup: refused, events: &[(Held, 0, cancel_accept), (Held, 0, comes_late)], end: "Cancelled AcceptedUnproven", effects: then!(" uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info held:critical backed-out:warning", text: "without verification" },
     Row { name: "none under a halt", spec: program, setup: passing, events: &[(Verifying, 0, halt)], end: "Verifying ", effects: then!(""), node: OURS, messages: "started:info", text: "halted by anna" },
-    Row { name: "none while a gate is red", spec: program, setup: passing, events: &[(Verifying, 0, break_path)], end: "Held KubeletUnreachable", effects: then!(""), node: OURS, messages: HELD, text: "worker1" },
+    Row { name: "none while a gate fails", spec: program, setup: passing, events: &[(Verifying, 0, break_path)], end: "Held KubeletUnreachable", effects: then!(""), node: OURS, messages: HELD, text: "worker1" },
 ];
 
 #[test]

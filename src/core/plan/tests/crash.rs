@@ -1,6 +1,7 @@
-//! A process dies at every turn of every run that goes well, and of some that kured lets down: before its write, after it, between its acts.
+//! Crashes the process at every step of each successful run and of some runs in which kured fails: before the status
+//! write, after it, and between effects.
 //!
-//! The other order, an act whose status is lost, cannot be: a status is written before the acts that follow from it.
+//! An effect without its status cannot occur, because the status is written first.
 
 use super::grant::WITHOUT_EVENTS;
 use super::happy::ROWS;
@@ -12,7 +13,7 @@ fn end_of(sim: &mut Simulation) -> (String, String, Vec<String>, String) {
     (status.phase.to_string(), status.outcome, kinds, sim.scene.node_line())
 }
 
-/// The ways to die in a turn that asks for so many acts.
+/// The crash points of a step with this many effects.
 fn crash_points(acts: usize) -> Vec<Crash> {
     let mut crashes = vec![Crash { effects_done: 0, before_write: true }];
     crashes.extend((0..=acts).map(|acts_done| Crash { effects_done: acts_done, before_write: false }));
@@ -29,7 +30,7 @@ fn result_is_the_same_after_any_crash() {
         loop {
             let at = baseline.clone();
             let continues = baseline.advance();
-            // A turn that neither writes nor acts is the same as the one after it.
+            // A step without a write or an effect is equivalent to the next one.
             if let Some(acts) = baseline.last {
                 before.push((at, acts));
             }

@@ -1,4 +1,4 @@
-//! The figures of DNS in the record and in its last message.
+//! DNS statistics in the status and in the final notification.
 
 use super::simulation::Simulation;
 use super::table::*;

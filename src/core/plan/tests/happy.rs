@@ -1,4 +1,4 @@
-//! The arrows of a run that goes well, for each strategy, action and scope.
+//! Successful runs for each strategy, action and scope.
 
 use super::simulation::Simulation;
 use super::table::*;
@@ -15,19 +15,19 @@ const FINISHED: &str = "started:info finished:info";
 
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
-    Row { name: "drain, action pod", spec: reboot, setup: healthy, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "worker2 is done: boot boot -> boot, matrix 9/9 -> 9/9, 2 pods moved, DNS never seen below 2" },
-    Row { name: "drain that takes a while", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(30), events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods moved" },
+    Row { name: "drain, action pod", spec: reboot, setup: healthy, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "worker2 is done: boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted, DNS never seen below 2" },
+    Row { name: "drain that takes a while", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(30), events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods evicted" },
     Row { name: "drain, a program claims", spec: program, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: FINISHED, text: "worker2 is done" },
-    Row { name: "drain, a person acts", spec: operator, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: "started:info go:info finished:info", text: "GO: act on worker2 now, then: maint done worker2-1" },
+    Row { name: "drain, an operator acts", spec: operator, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: "started:info go:info finished:info", text: "GO: perform the maintenance on worker2 now, then run: maint done worker2-1" },
     Row { name: "cordon-only, action pod, no reboot", spec: restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: RESTART, node: "schedulable", messages: FINISHED, text: "worker2 is done: matrix 9/9 -> 9/9, DNS never seen below 2" },
     Row { name: "cordon-only, a program claims, no reboot", spec: program_restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon uncordon mark-proven remove-finalizer", node: "schedulable", messages: FINISHED, text: "worker2 is done" },
-    Row { name: "power-off by a person", spec: || { let mut spec = operator(); spec.scope = "power-off".into(); spec }, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: "started:info go:info finished:info", text: "boot boot -> boot" },
-    Row { name: "a person chose more than the scope", spec: || { let mut spec = restart(); spec.strategy = Some("drain".into()); spec }, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods moved" },
-    Row { name: "nobody may choose less", spec: || { let mut spec = reboot(); spec.strategy = Some("cordon-only".into()); spec }, setup: healthy, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods moved" },
-    Row { name: "by hand on a node that somebody had cordoned", spec: manual, setup: foreign_cordon, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod remove-finalizer", node: "cordoned by kubectl", messages: "started:info finished:warning", text: "storage heals only after it is taken off" },
-    Row { name: "by hand on a node that we had left cordoned", spec: manual, setup: |scene| scene.cordon(super::world::TARGET, true, "maint"), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod remove-finalizer", node: "cordoned by maint", messages: "started:info finished:warning", text: "that cordon stays" },
-    Row { name: "kured's own wish", spec: by_kured, setup: with_kured, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: FINISHED, text: "worker2 is done: boot boot -> boot, matrix 9/9 -> 9/9, 2 pods moved" },
-    Row { name: "a person wants kured to reboot", spec: manual_by_kured, setup: quiet_kured, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "worker2 is done" },
+    Row { name: "power-off by an operator", spec: || { let mut spec = operator(); spec.scope = "power-off".into(); spec }, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: "started:info go:info finished:info", text: "boot boot -> boot" },
+    Row { name: "the operator upgrades the strategy", spec: || { let mut spec = restart(); spec.strategy = Some("drain".into()); spec }, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods evicted" },
+    Row { name: "the strategy cannot be downgraded", spec: || { let mut spec = reboot(); spec.strategy = Some("cordon-only".into()); spec }, setup: healthy, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods evicted" },
+    Row { name: "manual, on a node that was already cordoned", spec: manual, setup: foreign_cordon, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod remove-finalizer", node: "cordoned by kubectl", messages: "started:info finished:warning", text: "storage recovers only after it is uncordoned" },
+    Row { name: "manual, on a node that maint had left cordoned", spec: manual, setup: |scene| scene.cordon(super::world::TARGET, true, "maint"), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod remove-finalizer", node: "cordoned by maint", messages: "started:info finished:warning", text: "was cordoned before the run and stays cordoned" },
+    Row { name: "kured's own request", spec: by_kured, setup: with_kured, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: FINISHED, text: "worker2 is done: boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted" },
+    Row { name: "manual reboot through kured", spec: manual_by_kured, setup: quiet_kured, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "worker2 is done" },
     Row { name: "action pod beside kured", spec: reboot, setup: with_kured, events: &[], end: "Succeeded Proven", effects: "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven delete-action-pod release-kured-lock remove-finalizer", node: "schedulable", messages: FINISHED, text: "worker2 is done" },
     Row { name: "a new leader in every phase", spec: reboot, setup: healthy, events: &[
         (crate::api::Phase::Cordoning, 2, new_leader), (crate::api::Phase::Draining, 0, new_leader),
@@ -46,13 +46,13 @@ fn pod_log_result_counts_for_only_one_sweep() {
     let mut sim = Simulation::new(reboot());
     sim.run_until(Phase::Verifying, 0);
     let (mut record, returned) = (sim.scene.record.clone().expect("a record"), sim.scene.now);
-    // Seconds since the return of the look and of its oldest answer; green sweeps after it.
+    // Columns: seconds from the return to the poll and to its oldest result, then the expected number of passed sweeps.
     let rows = [
-        ("asked before the return", 1, -60, 0),
-        ("one pair asked at 10, the others at 20", 20, 10, 1),
-        ("the same answers", 30, 10, 1),
-        ("only that one pair was asked again", 105, 20, 1),
-        ("all were", 115, 105, 2),
+        ("probed before the return", 1, -60, 0),
+        ("one path probed at 10, the others at 20", 20, 10, 1),
+        ("the same results", 30, 10, 1),
+        ("only that path was probed again", 105, 20, 1),
+        ("all were probed again", 115, 105, 2),
     ];
     for (row, polled_at, oldest, sweeps) in rows {
         sim.scene.now = later(returned, polled_at);

@@ -27,7 +27,7 @@ fn outage_is_reported_once_across_leaders() {
     }
     sim.run();
     assert!(
-        sim.status().outbox[2].text.contains("warning: the Kubernetes API was unreachable for 60 s"),
+        sim.status().outbox[2].text.contains("warning: the Kubernetes API was unreachable for 1m"),
         "{}",
         sim.describe()
     );

@@ -1,7 +1,7 @@
-//! A kured on the target, and who answers it: what the rules of its grant are about, in a few lines.
+//! A minimal fake of kured on the target, and of the endpoint that responds to it.
 //!
-//! It looks every period; where its node wants a reboot it remembers the cordon, asks, takes its lock, drains, reboots,
-//! and 30 s after its next start uncordons if its lock says so, and releases.
+//! Each period, if its node needs a reboot, kured notes the cordon, queries maint, takes its lock, drains and reboots.
+//! 30s after its next start, it uncordons the node if its lock says to, and releases the lock.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -13,10 +13,10 @@ use crate::api::{Action, Document, GateId, LastQuery, Phase, Policy, QueryOrigin
 
 pub(super) const LOCK: &str = names::ANNOTATION_KURED_LOCK;
 const GARBAGE: &str = "worker2";
-/// From the start of kured to its first look at its lock.
+/// Time from kured's start to its first read of the lock.
 const START_SECONDS: i64 = 31;
 
-/// What happens to kured next.
+/// kured's next scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum KuredEvent {
     Check,
@@ -26,7 +26,7 @@ pub(super) enum KuredEvent {
     Start,
 }
 
-/// What one process of kured is at.
+/// The state of a kured process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ProcessState {
     Idle,
@@ -36,31 +36,31 @@ enum ProcessState {
 
 /// kured on the target.
 #[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "switches of a double")]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of a fake")]
 pub(super) struct Kured {
     pub period: i64,
-    /// The sentinel file is there.
+    /// The sentinel file exists.
     pub needs_reboot: bool,
-    /// And it is the one that we made.
+    /// maint created the sentinel file.
     pub sentinel_by_maint: bool,
-    /// It asks before it acts.
+    /// It queries maint before it acts.
     pub gated: bool,
-    /// Its questions come from an address that is not its own.
+    /// Its queries come from another address.
     pub elsewhere: bool,
     /// Seconds from `go` to the lock.
     pub slow: i64,
     /// How long its drain takes, in seconds.
     pub drain_for: i64,
-    /// How often its drain will fail, its process restart while draining, its reboot command fail.
+    /// How many more times its drain fails, its process restarts while draining, and its reboot command fails.
     pub drains_fail: u32,
     pub restarts_draining: u32,
     pub commands_fail: u32,
-    /// Somebody meddled with the node or the lock: between two looks of ours that cannot be prevented.
+    /// The node or the lock was changed externally between two polls, which maint cannot prevent.
     pub changed_externally: bool,
     /// How often it took its lock.
     pub acquired: u32,
     at: ProcessState,
-    /// A look that fell due meanwhile.
+    /// A check became due while it was busy.
     due: bool,
     process: u64,
     restarts: u64,
@@ -90,7 +90,7 @@ impl Default for Kured {
 }
 
 impl Scene {
-    /// Puts kured into the cluster.
+    /// Installs kured in the cluster.
     pub(super) fn install(&mut self, change: impl FnOnce(&mut Kured)) {
         let mut kured = Kured::default();
         change(&mut kured);
@@ -120,7 +120,7 @@ impl Scene {
             },
         }));
         self.settings.run.handover_timeout_seconds = 150;
-        // What it asks of kured's flags and pods is told in its own tables.
+        // Gate `kured`, which checks kured's flags and pods, has its own tests.
         self.settings.gates.insert(GateId::Kured, Policy::Off);
         let first = later(self.now, 7);
         self.kured = Some(kured);
@@ -192,7 +192,7 @@ impl Scene {
         }
     }
 
-    /// A look that fell due while it was at work comes at once.
+    /// A check that became due while kured was busy runs immediately.
     fn idle(&mut self, at: Timestamp) {
         self.kured().at = ProcessState::Idle;
         if std::mem::take(&mut self.kured().due) {
@@ -219,7 +219,7 @@ impl Scene {
 
     fn acquire(&mut self, at: Timestamp, unschedulable: bool) {
         if self.world.of(SourceId::DaemonSets).is_empty() || (self.lock().is_some() && !self.kured_holds_lock()) {
-            // It could not be read, or is already held.
+            // The lock is unreadable or already held.
             return self.idle(at);
         }
         if self.kured().gated && !self.kured().changed_externally {
@@ -235,19 +235,19 @@ impl Scene {
         self.schedule(later(at, drain_for), KuredEvent::DrainEnds);
     }
 
-    /// What must hold when a kured that asks us takes its lock: all that its grant stood for.
+    /// Asserts the guarantees of the grant when a gated kured takes its lock.
     fn assert_may_go(&mut self) {
         let line = self.node_line();
         let theirs = self.record.as_ref().and_then(|record| record.status.as_ref()).and_then(|one| one.node.as_ref());
         if theirs.is_none_or(|node| !node.was_unschedulable) {
             let left_by_kured = self.kured().acquired > 0;
-            assert!(line == "cordoned by maint, owned" || left_by_kured, "kured goes, and the node is {line}");
+            assert!(line == "cordoned by maint, owned" || left_by_kured, "kured proceeds while the node is {line}");
         }
-        let record = self.record.as_ref().expect("kured goes without a record");
+        let record = self.record.as_ref().expect("kured proceeds without a Maintenance");
         let phase = record.phase();
         assert!(
             matches!(phase, Phase::Acting | Phase::BackingOut | Phase::Returning),
-            "kured goes while the run is {phase}"
+            "kured proceeds while the run is {phase}"
         );
     }
 
@@ -259,7 +259,7 @@ impl Scene {
             fails
         };
         if once(&mut kured.drains_fail) {
-            // kured forgets the lock first, then uncordons whatever the lock said; the next look is due.
+            // kured releases the lock first, then uncordons regardless of the lock's content. Its next check is due.
             kured.due = true;
             self.set_lock(None);
             self.schedule(later(at, 1), KuredEvent::Uncordon);
@@ -294,16 +294,16 @@ impl Scene {
 
     pub(super) fn kured_comes_back(&mut self, at: Timestamp) {
         if self.kured.is_some() {
-            // The file is in a folder that a boot empties.
+            // A reboot clears the sentinel's directory.
             self.kured().needs_reboot = false;
             self.kured().sentinel_by_maint = false;
             self.restart(at);
         }
     }
 
-    // --- who answers it ---
+    // --- maint's endpoint ---
 
-    /// Whether it hears `go`; what it asked is written down as any replica does.
+    /// Whether the response is `go`. Records the query as a replica does.
     fn respond_to_query(&mut self, at: Timestamp) -> bool {
         let names_target = self.kured_holds_lock();
         let boot = self.find(TARGET).map(|node| node["status"]["nodeInfo"]["bootID"].clone()).unwrap_or_default();
@@ -333,14 +333,14 @@ impl Scene {
         go
     }
 
-    /// kured heard `go` and has not got its lock yet.
+    /// kured received `go` and has not taken its lock yet.
     pub(super) fn is_under_way(&self) -> bool {
         let Some(kured) = &self.kured else { return false };
         let takes = |coming: &Scheduled| matches!(coming, Scheduled::Kured(KuredEvent::Acquire(_), process) if *process == kured.process);
         kured.at != ProcessState::Off && self.scheduled.iter().any(|(_, coming)| takes(coming))
     }
 
-    /// When kured will next do something to its lock.
+    /// When kured next changes its lock.
     pub(super) fn next_change_of_lock(&self) -> Option<Timestamp> {
         let granted = self.record.as_ref().and_then(|record| record.status.as_ref()?.intent.as_ref()).is_some();
         let changes =
@@ -348,7 +348,7 @@ impl Scene {
         self.scheduled.iter().filter(|(at, coming)| *at > self.now && changes(coming)).map(|(at, _)| *at).min()
     }
 
-    /// What is on its way arrives.
+    /// Completes a pending lock acquisition now.
     pub(super) fn acquires_now(&mut self) {
         let now = self.now;
         for (at, coming) in &mut self.scheduled {
@@ -364,19 +364,19 @@ impl Scene {
         self.kured_check(now);
     }
 
-    /// Somebody asks in kured's name.
+    /// Sends a query in kured's name from another address.
     pub(super) fn forge_query(&mut self) {
         let now = self.now;
         self.kured().elsewhere = true;
         assert!(!self.respond_to_query(now));
     }
 
-    /// What is put back while kured may still take its lock on an old `go` would be rebooted uncordoned.
+    /// If maint rolled back while kured could still act on an old `go`, the node would reboot uncordoned.
     pub(super) fn assert_nothing_is_under_way(&mut self) {
         let under_way = self.is_under_way();
         let ours = !self.lock_value()["maint"].is_null();
         let installed = !self.world.of(SourceId::DaemonSets).is_empty();
-        assert!(!under_way || ours || !installed, "put back while kured may still act");
+        assert!(!under_way || ours || !installed, "rolled back while kured may still act");
     }
 
     // --- the sentinel ---
@@ -424,7 +424,7 @@ impl Scene {
     }
 }
 
-// --- events; where there is no kured nothing happens ---
+// --- events, which do nothing without kured ---
 
 pub(super) fn wipe_lock(sim: &mut Simulation) {
     if sim.scene.kured.is_some() {

@@ -1,4 +1,4 @@
-//! Our own pod on the target: hand over, stay away, put back, or go last.
+//! Tests of a leader whose pod is on the target: it hands over, declines the Lease, rolls back, or is evicted last.
 
 use serde_json::{Value, json};
 
@@ -53,8 +53,8 @@ fn decision_of(step: &Step) -> &'static str {
 fn start_depends_on_leader_placement() {
     type Setup = fn(&mut Scene);
     let rows: [(&str, Setup, &str); 12] = [
-        ("nobody knows where we run", |_| {}, "starts"),
-        ("we run elsewhere", |scene| place_leader(scene, "worker1"), "starts"),
+        ("the leader's node is unknown", |_| {}, "starts"),
+        ("the leader runs elsewhere", |scene| place_leader(scene, "worker1"), "starts"),
         ("on the target, another is Ready elsewhere", on_the_target, "hands over"),
         ("on the target, alone", |scene| place_leader(scene, TARGET), "blocked"),
         ("on the target, alone, and that is allowed", alone, "starts"),
@@ -107,7 +107,7 @@ fn start_depends_on_leader_placement() {
             "blocked",
         ),
         (
-            "nobody took the Lease the last time",
+            "no replica took the Lease last time",
             |scene| {
                 on_the_target(scene);
                 scene.placement = Some(LeaderPlacement { node: TARGET.into(), hand_over_from: later(scene.now, 1) });
@@ -124,7 +124,7 @@ fn start_depends_on_leader_placement() {
     }
 }
 
-/// The facts of the scene, in which the run has another beside it.
+/// The scene's facts with a second Maintenance.
 fn facts_with_other(sim: &mut Simulation, own: &Maintenance, other: &Maintenance) -> Facts {
     let item = |record: &Maintenance| Record::item(&serde_json::to_value(record).expect("JSON"));
     let maintenances = Observation::Known { value: vec![item(own), item(other)], at: sim.scene.now };
@@ -154,8 +154,8 @@ fn a_hand_over_waits_for_other_runs_and_for_the_gates() {
     let facts = facts_with_other(&mut sim, &record, &other);
     let step = sim.decide(&record, &facts, &EvictionHistory::default());
     assert_eq!(decision_of(&step), "waits", "{step:#?}");
-    assert!(step.status.message.contains("until another run is over"), "{}", step.status.message);
-    // Once it was said it is no write again.
+    assert!(step.status.message.contains("after the run in flight ends"), "{}", step.status.message);
+    // An unchanged message causes no second write.
     let mut again = record.clone();
     again.status = Some(step.status.clone());
     assert_eq!(sim.decide(&again, &facts, &EvictionHistory::default()).status, step.status);
@@ -166,27 +166,27 @@ fn a_hand_over_waits_for_other_runs_and_for_the_gates() {
     assert_eq!(decision_of(&step), "waits", "halted: the leader stays where it is");
 }
 
-/// Two leaders in turn, each with a run on its own node, would leave the Lease to each other.
+/// Otherwise two replicas that each have a run on their own node would pass the Lease back and forth.
 #[test]
 fn no_hand_over_to_a_replica_that_would_decline() {
     let rows = [
         ("no run on its node", "laptop", "Pending", false, "hands over"),
-        ("a wish on its node that could start", "worker1", "Pending", false, "waits"),
-        ("a wish on its node that gates stop", "worker1", "Pending", true, "hands over"),
+        ("a request on its node that could start", "worker1", "Pending", false, "waits"),
+        ("a blocked request on its node", "worker1", "Pending", true, "hands over"),
         ("a run on its node that is over", "worker1", "Succeeded", false, "hands over"),
     ];
     for (name, node, phase, blocked, expected) in rows {
         let mut sim = Simulation::new(reboot());
         on_the_target(&mut sim.scene);
         let mut record = sim.scene.record.clone().expect("a record");
-        // Persons' wishes have no turns.
+        // Manual requests are not queued.
         record.spec.trigger = Trigger::Manual.into();
         let other = other_run(node, phase, blocked);
         let facts = facts_with_other(&mut sim, &record, &other);
         let step = sim.decide(&record, &facts, &EvictionHistory::default());
         assert_eq!(decision_of(&step), expected, "{name}: {step:#?}");
         if expected == "waits" {
-            assert!(step.status.message.contains("the run on the node of the replica"), "{}", step.status.message);
+            assert!(step.status.message.contains("after the run on its own node ends"), "{}", step.status.message);
         }
     }
 }
@@ -210,12 +210,12 @@ const FINISHED: &str = "started:info finished:info";
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "handed over: the other one goes on", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "is done" },
-    Row { name: "it took over while draining: it only puts back", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the pod of the leader that took over runs on the node" },
-    Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the pod of the leader that took over runs on the node" },
-    Row { name: "after commit it goes on", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
-    Row { name: "and proves the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
-    Row { name: "alone and allowed: it goes on elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "handed over: the other one continues", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "took over while draining: only rolls back", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the new leader's pod runs on the node" },
+    Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the new leader's pod runs on the node" },
+    Row { name: "after commit it continues", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "and verifies the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "alone and allowed: it continues elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
 ];
 
 #[test]

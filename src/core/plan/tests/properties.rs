@@ -1,4 +1,4 @@
-//! What holds for whatever happens: random events at random times, and records that somebody spoilt.
+//! Property tests with random events at random times, and with corrupted statuses.
 
 use proptest::prelude::*;
 
@@ -18,20 +18,20 @@ const EVENTS: &[(&str, fn(&mut Simulation))] = &[
     ("resume --accept", resume_accept), ("delete", delete), ("replace node", replace_node),
     ("remove node", remove_node), ("uncordon", uncordon), ("recordon", recordon), ("power loss", power_loss),
     ("other down", other_down), ("other up", other_up), ("other cordoned", other_cordoned), ("lock", foreign_lock),
-    ("no lock", no_lock), ("break pair", break_path), ("mend pair", repair_path), ("blind", reads_fail), ("sees", reads_recover),
+    ("no lock", no_lock), ("break path", break_path), ("repair path", repair_path), ("blind", reads_fail), ("sees", reads_recover),
     ("no DNS", no_dns), ("new leader", new_leader), ("claim", claim), ("done", report_done), ("a minute", a_minute),
     ("wipe lock", wipe_lock), ("garble lock", garble_lock), ("kured restarts", kured_restarts),
     ("kured wants", kured_needs_reboot), ("kured wants no more", kured_needs_no_reboot), ("kured is slow", kured_is_slow),
     ("kured's drain fails", kured_fails), ("its command fails", command_fails),
 ];
 
-/// What may come between our last look and kured's lock.
+/// Events that can occur between maint's last poll and kured taking its lock.
 const EXTERNAL_CHANGES: &[&str] = &["uncordon", "recordon", "replace node", "remove node", "wipe lock", "garble lock"];
 
 const SPECS: &[fn() -> MaintenanceSpec] =
     &[reboot, manual, restart, program, program_restart, operator, idle_operator, unclaimed, by_kured, manual_by_kured];
 
-/// Everything is well again, and a person ends what is held.
+/// Removes all faults and has an operator end a Held run.
 fn recover_and_finish(sim: &mut Simulation) {
     for heal in [
         unhalt,
@@ -50,7 +50,7 @@ fn recover_and_finish(sim: &mut Simulation) {
     sim.scene.cluster.away_for = Some(20);
     sim.run();
     if sim.phase() == Phase::Held {
-        // Another word than before, if there was one.
+        // Use a command that differs from any earlier one.
         sim.edit_spec(|spec| {
             spec.cancel = super::simulation::operator_command(true)
                 .map(|command| crate::api::record::OperatorCommand { by: "zoe".into(), ..command });
@@ -62,14 +62,14 @@ fn recover_and_finish(sim: &mut Simulation) {
         sim.run();
     }
     if !sim.done && sim.phase().is_terminal() {
-        // It waits until an old go is spent: kured wants something once more, or somebody replaces its pod.
+        // The run waits until an old `go` is spent, which needs another query or a new kured pod.
         kured_restarts(sim);
         sim.run();
     }
 }
 
 proptest! {
-    // The same cases for whoever has to repeat a failure; PROPTEST_RNG_SEED and PROPTEST_CASES give others.
+    // Fixed cases make failures reproducible. PROPTEST_RNG_SEED and PROPTEST_CASES select others.
     #![proptest_config(crate::sample::properties(160))]
 
     #[test]
@@ -95,7 +95,7 @@ proptest! {
         if stays_away {
             stays_down(&mut sim.scene);
         }
-        // With kured in the cluster, whoever acts.
+        // Install kured, regardless of the action.
         if kured || which >= 8 {
             quiet_kured(&mut sim.scene);
             sim.scene.kured().needs_reboot = which == 8;
@@ -113,18 +113,18 @@ proptest! {
         }
         recover_and_finish(&mut sim);
         let phase = sim.phase();
-        // A wish without our finalizer can be deleted before anybody looks.
+        // A request without the finalizer can be deleted before its first step.
         let gone = sim.scene.record.is_none() && phase == Phase::Pending;
         prop_assert!(phase.is_terminal() || gone, "ended {phase}: {}", sim.describe());
         sim.assert_nothing_left("random");
         let line = sim.scene.node_line();
-        prop_assert!(held || line != "cordoned by maint", "our cordon is left: {}", sim.describe());
+        prop_assert!(held || line != "cordoned by maint", "maint's cordon is left: {}", sim.describe());
         let boots: std::collections::BTreeSet<&String> = sim.scene.pods_created.iter().collect();
-        prop_assert_eq!(boots.len(), sim.scene.pods_created.len(), "two acts on one boot");
+        prop_assert_eq!(boots.len(), sim.scene.pods_created.len(), "two actions on one boot");
     }
 }
 
-/// Acts that nothing takes back.
+/// The effects that cannot be undone.
 fn irreversible(effects: &[Effect]) -> Vec<&Effect> {
     effects
         .iter()
@@ -141,7 +141,7 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
         if spec().action == Action::Kured {
             quiet_kured(&mut sim.scene);
             sim.scene.kured().needs_reboot = spec().trigger == Trigger::Unattended;
-            // Withdrawn once, so that what is kept of that is spoilt too.
+            // Withdraw the grant once, so that the closing state is corrupted too.
             sim.run_until(Phase::Acting, 0);
             sim.until_granted();
             no_dns(&mut sim);
@@ -159,7 +159,7 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
             let Some(status) = &record.status else { continue };
             let intact = sim.decide_at(&record, &facts, now);
             let (effects, granted) = (intact.effects, intact.status.intent);
-            // One of a kind is enough: a phase with its acts.
+            // Test each combination of phase and effects once.
             let kinds: Vec<&str> = effects.iter().map(Effect::as_str).collect();
             if !seen.insert(format!("{} {kinds:?}", status.phase)) {
                 continue;
@@ -172,10 +172,13 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
                 let given = decided.status.intent.as_ref();
                 let before = corrupted.status.as_ref().and_then(|status| status.intent.as_ref());
                 if record.spec.action == Action::Kured && granted.is_none() && given != before {
-                    assert_eq!(given, None, "{mutation}: granted, and not by the whole record");
+                    assert_eq!(given, None, "{mutation}: granted only with the corrupted status");
                 }
                 for effect in irreversible(&decided.effects) {
-                    assert!(effects.contains(effect), "{mutation}: {effect:?} was not asked for by the whole record");
+                    assert!(
+                        effects.contains(effect),
+                        "{mutation}: {effect:?} was requested only with the corrupted status"
+                    );
                 }
                 tried += 1;
             }
@@ -196,7 +199,7 @@ fn reboot_at_any_step_leaves_no_sentinel() {
         power_loss(&mut sim);
         sim.run();
         recover_and_finish(&mut sim);
-        sim.assert_nothing_left(&format!("after {steps} turns"));
+        sim.assert_nothing_left(&format!("after {steps} steps"));
     }
 }
 

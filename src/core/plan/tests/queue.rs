@@ -1,4 +1,4 @@
-//! Whose turn it is among wishes that gates do not stop.
+//! The order of requests that are not blocked.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use super::simulation::{Simulation, spec};
 use crate::api::{Phase, SourceId};
 use crate::plan::LeaderPlacement;
 
-/// A wish of another node, made at a time of the night.
+/// A request for another node, created at the given time.
 fn other(node: &str, created: &str, with: &Value) -> Value {
     let mut record = json!({
         "metadata": {"name": format!("{node}-1"), "uid": format!("uid-{node}"), "creationTimestamp": format!("2026-11-30T{created}Z")},
@@ -24,7 +24,7 @@ fn other(node: &str, created: &str, with: &Value) -> Value {
     record
 }
 
-/// A turn or two of worker2's wish of 00:30 beside these others; answers where it is and what it says.
+/// Runs a few steps of worker2's request from 00:30 alongside `others`. Returns its phase and message.
 fn run_with_others(others: Vec<Value>, trigger: &str, leader_on: Option<&str>) -> (Phase, String) {
     let mut request = spec("reboot", "pod");
     request.trigger = trigger.into();
@@ -54,7 +54,7 @@ fn oldest_unblocked_request_starts_first() {
             vec![other("worker1", "00:10:00", &none)],
             "unattended",
             None,
-            Some("worker1 comes first (worker1-1)"),
+            Some("worker1 is ahead in the queue (worker1-1)"),
         ),
         ("a younger one", vec![other("worker1", "00:40:00", &none)], "unattended", None, None),
         (
@@ -62,7 +62,7 @@ fn oldest_unblocked_request_starts_first() {
             vec![other("worker1", "00:30:00", &none)],
             "unattended",
             None,
-            Some("worker1 comes first"),
+            Some("worker1 is ahead in the queue"),
         ),
         (
             "of the same second, by name the other way",
@@ -72,7 +72,7 @@ fn oldest_unblocked_request_starts_first() {
             None,
         ),
         (
-            "an older one that its gates stop",
+            "an older one that is blocked",
             vec![other("worker1", "00:10:00", &json!({"blockedSince": "2026-11-30T00:20:00Z"}))],
             "unattended",
             None,
@@ -86,19 +86,19 @@ fn oldest_unblocked_request_starts_first() {
             None,
         ),
         (
-            "an older one of a person starts by itself",
+            "an older manual one is not queued",
             vec![other("worker1", "00:10:00", &json!({"trigger": "manual"}))],
             "unattended",
             None,
             None,
         ),
-        ("a person waits for nobody", vec![other("worker1", "00:10:00", &none)], "manual", None, None),
+        ("a manual request does not wait", vec![other("worker1", "00:10:00", &none)], "manual", None, None),
         (
             "two older ones: the oldest is named",
             vec![other("worker3", "00:20:00", &none), other("worker1", "00:10:00", &none)],
             "unattended",
             None,
-            Some("worker1 comes first"),
+            Some("worker1 is ahead in the queue"),
         ),
         (
             "an older one on the leader's node comes last",
@@ -108,11 +108,11 @@ fn oldest_unblocked_request_starts_first() {
             None,
         ),
         (
-            "our node is the leader's: a younger one goes first",
+            "the target is the leader's node: a younger one goes first",
             vec![other("worker1", "00:40:00", &none)],
             "unattended",
             Some("worker2"),
-            Some("worker1 comes first"),
+            Some("worker1 is ahead in the queue"),
         ),
     ];
     for (row, others, trigger, leader_on, waits) in rows {
@@ -130,7 +130,7 @@ fn oldest_unblocked_request_starts_first() {
 #[test]
 fn malformed_request_blocks_the_queue() {
     let (phase, message) = run_with_others(vec![json!({"metadata": {"name": "odd"}, "spec": {}})], "unattended", None);
-    // Gate `exclusive` says so first: a record that cannot be understood may be in flight.
+    // Gate `exclusive` blocks first, because a malformed Maintenance may be in flight.
     assert_eq!(phase, Phase::Pending);
     assert!(message.contains("odd"), "{message}");
 }
@@ -147,7 +147,7 @@ fn request_starts_after_the_first_ends() {
     assert_eq!(sim.phase(), Phase::Pending);
     sim.scene.others[0]["status"]["phase"] = json!("Settling");
     sim.advance();
-    // In flight it is unavailable, and gate `exclusive` holds the second up.
+    // A node in flight counts as unavailable, so gate `exclusive` blocks the second request.
     assert!(sim.status().message.contains("exclusive"), "{}", sim.status().message);
     sim.scene.others[0]["status"]["phase"] = json!("Succeeded");
     sim.run();

@@ -1,4 +1,4 @@
-//! The loop of a driver without I/O, and what must hold at each of its turns.
+//! A reconcile loop without I/O, and the invariants that are checked at each step.
 
 use jiff::Timestamp;
 
@@ -10,19 +10,19 @@ use crate::drain::EvictionHistory;
 use crate::facts::Facts;
 use crate::plan::{Effect, FINALIZER, Step, StepInput, step};
 
-/// A turn after which nothing changes for this many seconds is the end: more than every deadline of the play.
+/// A simulation ends after this many seconds without a change, which exceeds all its deadlines.
 const QUIET_SECONDS: i64 = 200;
 const MAX_STEPS: usize = 3000;
 
-/// A process that dies in the next turn, and how many acts of it are done before.
+/// A crash in the next step, after a number of its effects.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Crash {
     pub effects_done: usize,
-    /// It dies before the status is written, and so before any act.
+    /// The crash precedes the status write, and therefore all effects.
     pub before_write: bool,
 }
 
-/// A run from its wish to its end.
+/// A run from its request to its end.
 #[derive(Clone)]
 pub(super) struct Simulation {
     pub scene: Scene,
@@ -30,9 +30,9 @@ pub(super) struct Simulation {
     pub phases: Vec<Phase>,
     pub done: bool,
     pub steps: usize,
-    /// How many acts the last turn asked for; none if it wrote nothing either.
+    /// The number of effects of the last step. `None` if it had none and did not write either.
     pub last: Option<usize>,
-    /// Keep what each turn was decided on.
+    /// Retain the input of each step.
     pub records: bool,
     pub statuses: Vec<(Maintenance, Facts, Timestamp)>,
     pub crash: Option<Crash>,
@@ -40,9 +40,9 @@ pub(super) struct Simulation {
     dns: DnsTracker,
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "it is put into optional fields only")]
+#[expect(clippy::unnecessary_wraps, reason = "only assigned to optional fields")]
 pub(super) fn operator_command(accept: bool) -> Option<OperatorCommand> {
-    // A clock that is hours behind: words count all the same.
+    // The timestamp is hours in the past. Commands must apply regardless.
     Some(OperatorCommand { by: "anna".into(), at: "2026-11-29T20:00:00Z".into(), accept, ..OperatorCommand::default() })
 }
 
@@ -98,7 +98,7 @@ impl Simulation {
         outbox.iter().map(|entry| format!("{}:{}", entry.kind, entry.severity)).collect::<Vec<_>>().join(" ")
     }
 
-    /// The acts that were done, evictions and repeated ones once. The preflight pod has tests of its own.
+    /// The applied effects, with repeats collapsed. Omits the preflight pod, which has its own tests.
     pub(super) fn effect_line(&self) -> String {
         let mut line: Vec<&str> =
             self.effects.iter().map(String::as_str).filter(|effect| !effect.ends_with("-preflight")).collect();
@@ -106,7 +106,7 @@ impl Simulation {
         line.join(" ")
     }
 
-    /// Whether something says that nothing irreversible may be done now.
+    /// Whether irreversible effects are currently forbidden.
     fn is_blocked(&mut self) -> bool {
         let halted = self.scene.world.of(SourceId::ConfigMaps).iter().any(|map| !map["data"]["halt"].is_null());
         let target = self.scene.find(TARGET).map(|node| node.clone());
@@ -140,13 +140,13 @@ impl Simulation {
         decided
     }
 
-    /// What would have been decided then.
+    /// The step for an earlier input.
     pub(super) fn decide_at(&mut self, record: &Maintenance, facts: &Facts, now: Timestamp) -> Step {
         self.scene.now = now;
         self.decide(record, facts, &EvictionHistory::default())
     }
 
-    /// One turn of the driver; false once it is over.
+    /// Runs one step. Returns false once the run is done.
     pub(super) fn advance(&mut self) -> bool {
         self.scene.tick();
         self.run_external_action();
@@ -186,7 +186,7 @@ impl Simulation {
             return true;
         }
         self.done = decided.done;
-        // At most one write a second; a change of kured's lock wakes.
+        // At most one write per second. A change to kured's lock triggers a step.
         let next = self.scene.next_change_of_lock().map_or(decided.wake_at, |at| decided.wake_at.min(at));
         self.scene.now = next.max(later(self.scene.now, 1));
         !self.done
@@ -199,7 +199,7 @@ impl Simulation {
         self.scene.now = later(self.scene.now, 35);
     }
 
-    /// The API keeps JSON.
+    /// Round-trips the status through JSON, as the API does.
     fn write(&mut self, status: &MaintenanceStatus) {
         let value = serde_json::to_value(status).expect("JSON");
         let record = self.scene.record.as_mut().expect("a record");
@@ -210,7 +210,7 @@ impl Simulation {
         }
     }
 
-    /// Who waits to act outside: a program claims what is offered, a person does what he is told.
+    /// Simulates the external action: a program claims the intent, or an operator follows the notification.
     fn run_external_action(&mut self) {
         let Some(record) = &self.scene.record else { return };
         let status = self.status();
@@ -223,10 +223,11 @@ impl Simulation {
         let (waits, claimed, done) =
             (record.spec.command_waits, record.spec.claimed.is_some(), record.spec.action_done.is_some());
         let fails = self.scene.cluster.action_fails;
-        if waits && valid && !claimed && record.spec.reason != "nobody waits" {
+        if waits && valid && !claimed && record.spec.reason != "unclaimed" {
             self.edit_spec(|spec| spec.claimed = operator_command(false));
             self.scene.start_action();
-        } else if !waits && notified && !done && status.committed_at.is_some() && record.spec.reason != "nobody acts" {
+        } else if !waits && notified && !done && status.committed_at.is_some() && record.spec.reason != "idle operator"
+        {
             self.edit_spec(|spec| spec.action_done = operator_command(false));
             self.scene.start_action();
         } else if claimed && !done && status.committed_at.is_some() {
@@ -236,7 +237,7 @@ impl Simulation {
         }
     }
 
-    /// What holds at every turn.
+    /// The invariants of every step.
     fn check(&mut self, record: &Maintenance, facts: &Facts, decided: &Step) {
         let before = record.phase();
         assert!(decided.wake_at >= self.scene.now, "it wakes in the past");
@@ -245,19 +246,19 @@ impl Simulation {
             assert_eq!(
                 (is.phase.as_str(), decided.effects.len()),
                 (was.phase.as_str(), 0),
-                "first the term, only the term"
+                "a new leader must write only its term first"
             );
         }
         let blocked = self.is_blocked();
         let late = is.deadline.as_ref().and_then(Time::instant).is_some_and(|deadline| self.scene.now >= deadline);
         for effect in &decided.effects {
             let irreversible = matches!(effect, Effect::Evict(_) | Effect::CreateActionPod { .. });
-            assert!(!(irreversible && blocked), "{effect:?} while something says no");
+            assert!(!(irreversible && blocked), "{effect:?} while blocked");
             assert!(!(irreversible && late), "{effect:?} after the deadline");
             if let Effect::CreateActionPod { boot_id, .. } = effect {
                 let intended = was.intent.as_ref().map(|intent| intent.boot_id.as_str());
-                assert_eq!(intended, Some(boot_id.as_str()), "an act without an earlier intent");
-                assert!(!self.scene.pods_created.contains(boot_id), "a second act on one boot");
+                assert_eq!(intended, Some(boot_id.as_str()), "an action without an earlier intent");
+                assert!(!self.scene.pods_created.contains(boot_id), "a second action on one boot");
             }
             if matches!(effect, Effect::Evict(_)) {
                 assert_eq!(was.strategy.as_str(), "drain", "an eviction without a drain");
@@ -282,24 +283,28 @@ impl Simulation {
         for text in is.outbox.iter().map(|entry| &entry.text).chain([&is.message]).chain(&is.warnings) {
             assert!(!text.ends_with(['.', ':', ' ', ',']) && !text.contains("  ") && !text.contains("..."), "`{text}`");
         }
-        // A spent canary is deleted beside whatever else a step does.
+        // A finished canary pod is deleted in addition to a step's other effects.
         let own = |step: &Step| -> Vec<Effect> {
             step.effects.iter().filter(|effect| !matches!(effect, Effect::DeleteCanaryPod { .. })).cloned().collect()
         };
         if !own(decided).is_empty() {
-            // It stopped between the write and the act: the next look asks for the same.
+            // After a crash between the write and the effects, the next step must request the same effects.
             let mut next = record.clone();
             next.status = Some(decided.status.clone());
             let mut again = self.decide(&next, facts, &self.scene.answers);
             if before == Phase::Verifying && was.node != is.node {
-                // It began anew for another boot: only the next look gets to a new leader's stamp on the node.
+                // Verification restarted for another boot, so the new leader's term is written only in the next step.
                 again.effects.retain(|effect| !matches!(effect, Effect::Cordon { .. }));
             }
-            assert_eq!(own(&again), own(decided), "asked again after a crash between write and act, in {before}");
+            assert_eq!(
+                own(&again),
+                own(decided),
+                "effects differ after a crash that follows the status write, in {before}"
+            );
         }
     }
 
-    /// Never a grant without a cordon of ours, a question after it, and a lock that is not ours; at most two are used.
+    /// A grant requires maint's cordon, a later query, and a lock that maint does not hold. At most two are used.
     fn check_grant(&mut self, record: &Maintenance, was: &MaintenanceStatus, is: &MaintenanceStatus) {
         let kured = was.kured.clone().unwrap_or_default();
         assert!(is.kured.as_ref().is_none_or(|kured| kured.grants <= 2), "a third grant");
@@ -310,41 +315,42 @@ impl Simulation {
         let line = self.scene.node_line();
         let theirs = was.node.as_ref().is_some_and(|node| node.was_unschedulable) && line.starts_with("cordoned");
         assert!(line == "cordoned by maint, owned" || theirs, "granted, and the node is {line}");
-        assert!(!self.is_blocked(), "granted while something says no");
-        assert!(is.kured.as_ref().is_some_and(|kured| kured.closing.is_none()), "granted while another is closed");
+        assert!(!self.is_blocked(), "granted while blocked");
+        assert!(
+            is.kured.as_ref().is_some_and(|kured| kured.closing.is_none()),
+            "granted while another grant is being closed"
+        );
         let until = given(is).as_ref().and_then(Time::instant).expect("a time");
         assert!(until <= later(self.scene.now, 30), "granted for too long");
         if given(was).is_none() {
             let annotations = record.metadata.annotations.clone().unwrap_or_default();
-            let query = LastQuery::parse(annotations.get(names::ANNOTATION_ASKED).expect("a question")).expect("asked");
-            assert!(
-                kured.ask_epoch > 0 && query.epoch >= kured.ask_epoch,
-                "granted before a question after the cordon"
-            );
-            assert!(self.scene.lock_value()["maint"].is_null(), "granted while the lock is ours");
+            let query =
+                LastQuery::parse(annotations.get(names::ANNOTATION_ASKED).expect("a query")).expect("a valid query");
+            assert!(kured.ask_epoch > 0 && query.epoch >= kured.ask_epoch, "granted before a query after the cordon");
+            assert!(self.scene.lock_value()["maint"].is_null(), "granted while maint holds the lock");
         }
     }
 
-    /// Turns until it is over or nothing changes any more.
+    /// Runs until the run is done or nothing changes.
     pub(super) fn run(&mut self) {
         while self.advance() && self.scene.now < later(self.quiet_since, QUIET_SECONDS) {
-            assert!(self.steps < MAX_STEPS, "it never comes to rest: {:?}", self.phases);
+            assert!(self.steps < MAX_STEPS, "the run never settles: {:?}", self.phases);
         }
     }
 
-    /// Turns until the phase begins, and a few more within it.
+    /// Runs until the phase starts, then for `steps` more steps.
     pub(super) fn run_until(&mut self, phase: Phase, steps: usize) {
         let from = self.steps;
         while self.phase() != phase {
-            assert!(self.advance() || self.phase() == phase, "never came to {phase}: {}", self.describe());
-            assert!(self.steps < from + 600, "never came to {phase}: {}", self.describe());
+            assert!(self.advance() || self.phase() == phase, "never reached {phase}: {}", self.describe());
+            assert!(self.steps < from + 600, "never reached {phase}: {}", self.describe());
         }
         for _ in 0..steps {
             self.advance();
         }
     }
 
-    /// Turns until kured is granted the reboot.
+    /// Runs until kured is granted the reboot.
     pub(super) fn until_granted(&mut self) {
         for _ in 0..200 {
             if self.status().intent.is_some() {
@@ -362,23 +368,23 @@ impl Simulation {
         format!("{:?} {} {}\n{}", self.phases, status.outcome, status.message, lines.join("\n"))
     }
 
-    /// Nothing of ours is left on the node, on the record, in the action namespace.
+    /// Asserts that the run left nothing on the node, on the Maintenance or in the action namespace.
     pub(super) fn assert_nothing_left(&mut self, row: &str) {
-        assert_eq!(self.scene.owner(), None, "{row}: our annotation is left\n{}", self.describe());
+        assert_eq!(self.scene.owner(), None, "{row}: the owner annotation is left\n{}", self.describe());
         if let Some(record) = &self.scene.record {
             let left = record.metadata.finalizers.iter().flatten().any(|one| one == FINALIZER);
-            assert!(!left, "{row}: our finalizer is left\n{}", self.describe());
+            assert!(!left, "{row}: the finalizer is left\n{}", self.describe());
         }
         let pods = self.scene.world.of(SourceId::ActionPods).len();
         assert_eq!(pods, 0, "{row}: an action pod is left\n{}", self.describe());
         assert!(self.scene.world.of(SourceId::CanaryPods).is_empty(), "{row}: a canary is left\n{}", self.describe());
         if self.scene.kured.is_some() {
             let lock = self.scene.lock_value();
-            assert!(lock["maint"].is_null(), "{row}: our hold is left: {lock}\n{}", self.describe());
+            assert!(lock["maint"].is_null(), "{row}: maint's lock entry is left: {lock}\n{}", self.describe());
             let there = self.scene.find(TARGET).is_some();
             assert!(
                 !(there && self.scene.kured().sentinel_by_maint),
-                "{row}: our sentinel is left\n{}",
+                "{row}: the sentinel is left\n{}",
                 self.describe()
             );
         }

@@ -1,4 +1,4 @@
-//! Rows: what happens, when, and the exact end.
+//! The table test harness. A row lists events, their timing and the exact result.
 
 use serde_json::json;
 
@@ -7,7 +7,7 @@ use super::world::{Pods, Scene, TARGET, later};
 use crate::api::record::MaintenanceSpec;
 use crate::api::{Phase, SourceId, names};
 
-/// Something that happens, when this phase has been seen for some turns.
+/// An event that fires after this many steps in this phase.
 pub(super) type Event = (Phase, usize, fn(&mut Simulation));
 
 /// One row.
@@ -18,11 +18,11 @@ pub(super) struct Row {
     pub events: &'static [Event],
     /// Phase and outcome.
     pub end: &'static str,
-    /// The acts in order, repeated ones once.
+    /// The effects in order, with repeats collapsed.
     pub effects: &'static str,
     pub node: &'static str,
     pub messages: &'static str,
-    /// A part of the last message or warning.
+    /// Text that a notification, a warning or the status message must contain.
     pub text: &'static str,
 }
 
@@ -60,7 +60,7 @@ pub(super) fn check(rows: &[Row]) {
     }
 }
 
-// --- records ---
+// --- specs ---
 
 pub(super) fn reboot() -> MaintenanceSpec {
     spec("reboot", "pod")
@@ -74,17 +74,17 @@ pub(super) fn restart() -> MaintenanceSpec {
     spec("service-restart", "pod")
 }
 
-/// kured's own wish.
+/// kured's own request.
 pub(super) fn by_kured() -> MaintenanceSpec {
     spec("reboot", "kured")
 }
 
-/// A person wants kured to reboot.
+/// A manual reboot through kured.
 pub(super) fn manual_by_kured() -> MaintenanceSpec {
     MaintenanceSpec { trigger: "manual".into(), ..by_kured() }
 }
 
-/// A program waits to claim.
+/// A program waits to claim the action.
 pub(super) fn program() -> MaintenanceSpec {
     spec("reboot", "external")
 }
@@ -94,17 +94,17 @@ pub(super) fn program_restart() -> MaintenanceSpec {
     spec("service-restart", "external")
 }
 
-/// A person is told to act.
+/// An operator is notified to act.
 pub(super) fn operator() -> MaintenanceSpec {
     MaintenanceSpec { command_waits: false, ..program() }
 }
 
 pub(super) fn idle_operator() -> MaintenanceSpec {
-    MaintenanceSpec { reason: "nobody acts".into(), ..operator() }
+    MaintenanceSpec { reason: "idle operator".into(), ..operator() }
 }
 
 pub(super) fn unclaimed() -> MaintenanceSpec {
-    MaintenanceSpec { reason: "nobody waits".into(), ..program() }
+    MaintenanceSpec { reason: "unclaimed".into(), ..program() }
 }
 
 // --- clusters ---
@@ -238,7 +238,7 @@ pub(super) fn other_cordoned(sim: &mut Simulation) {
 pub(super) fn foreign_lock(sim: &mut Simulation) {
     let lock = json!({"nodeID": "worker3", "created": "2026-11-30T00:59:00Z", "TTL": 0}).to_string();
     if sim.scene.kured.is_some() {
-        // A kured takes what is free, and nothing else.
+        // kured only takes a free lock.
         if sim.scene.lock().is_none() {
             sim.scene.set_lock(Some(lock));
         }
@@ -298,7 +298,7 @@ pub(super) fn report_done(sim: &mut Simulation) {
     sim.edit_spec(|spec| spec.action_done = operator_command(false));
 }
 
-/// Time in which nobody leads.
+/// Time passes without a leader.
 pub(super) fn a_minute(sim: &mut Simulation) {
     sim.scene.now = later(sim.scene.now, 60);
 }

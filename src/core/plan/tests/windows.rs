@@ -1,4 +1,4 @@
-//! Windows and modes: they bind unattended runs, and only until commit.
+//! Windows and modes restrict only unattended runs, and only until commit.
 
 use jiff::Timestamp;
 
@@ -15,7 +15,7 @@ const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer"
 const BACKED_OUT: &str = "started:info backed-out:warning";
 const DONE: &str = "started:info finished:info";
 
-/// A window of every day by UTC. All plays begin at 01:00.
+/// A daily window in UTC. All simulations start at 01:00.
 fn window(scene: &mut Scene, start: &str, end: &str) {
     let all = r#"["mon", "tue", "wed", "thu", "fri", "sat", "sun"]"#;
     let text = format!(
@@ -23,11 +23,11 @@ fn window(scene: &mut Scene, start: &str, end: &str) {
          end = \"{end}\", zone = \"UTC\" }}]"
     );
     let parsed = Settings::parse(&text, "f").expect("settings");
-    // Shorter than a file may say, since a play has deadlines of a minute.
+    // Shorter than a configuration file allows, because the simulation has deadlines of one minute.
     (scene.settings.windows, scene.settings.expected_duration_seconds) = (parsed.windows, 30);
 }
 
-/// It closes a minute after the play begins.
+/// The window closes one minute after the simulation starts.
 fn closes(scene: &mut Scene) {
     window(scene, "00:30", "01:01");
 }
@@ -56,23 +56,24 @@ fn window_overridden() -> MaintenanceSpec {
 
 #[rustfmt::skip]
 const WINDOWS: &[Row] = &[
-    Row { name: "the hard stop while pods are evicted", spec: reboot, setup: closes_and_pods_stay, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker2 was not maintained, failed (WindowClosed): the window night-2026-11-30 closed Mon 2026-11-30 01:01 UTC; the next try is the next window" },
+    Row { name: "the hard stop while pods are evicted", spec: reboot, setup: closes_and_pods_stay, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker2 was not maintained, failed (WindowClosed): the window night-2026-11-30 closed Mon 2026-11-30 \
+         01:01 UTC; maint retries in the next window" },
     Row { name: "the hard stop while a program is waited for", spec: unclaimed, setup: closes, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the window night-2026-11-30 closed" },
     Row { name: "the hard stop while the cordon cannot be written", spec: reboot, setup: |scene| { closes(scene); scene.cluster.writes_fail = true; }, events: &[], end: "Failed WindowClosed", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "the window night-2026-11-30 closed" },
     Row { name: "a halt does not move it", spec: reboot, setup: closes_and_pods_stay, events: &[(Draining, 1, halt), (Draining, 8, unhalt)], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the window night-2026-11-30 closed" },
     Row { name: "the next night is another one", spec: reboot, setup: closes_and_pods_stay, events: &[(Draining, 1, a_day)], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the window night-2026-11-30 closed" },
-    Row { name: "after commit it goes on", spec: reboot, setup: |scene| { closes(scene); scene.cluster.away_for = Some(70); }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
-    Row { name: "by hand it means nothing", spec: manual, setup: |scene| { closes(scene); scene.cluster.pods = Pods::GoAfter(70); }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
-    Row { name: "by hand without a window", spec: manual, setup: |scene| { scene.settings.windows.clear(); scene.settings.mode = Mode::Observe; }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
+    Row { name: "after commit it continues", spec: reboot, setup: |scene| { closes(scene); scene.cluster.away_for = Some(70); }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
+    Row { name: "a manual run ignores the window", spec: manual, setup: |scene| { closes(scene); scene.cluster.pods = Pods::GoAfter(70); }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
+    Row { name: "a manual run needs no window", spec: manual, setup: |scene| { scene.settings.windows.clear(); scene.settings.mode = Mode::Observe; }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
     Row { name: "outside it waits", spec: reboot, setup: |scene| window(scene, "22:00", "00:30"), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow): no window is open since night closed Mon 2026-11-30 00:30 UTC" },
     Row { name: "it opens", spec: reboot, setup: |scene| window(scene, "01:02", "02:00"), events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
     Row { name: "no room left", spec: reboot, setup: |scene| { closes(scene); scene.settings.expected_duration_seconds = 61; }, events: &[(Pending, 3, |_| {})], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow)" },
     Row { name: "no window", spec: reboot, setup: |scene| scene.settings.windows.clear(), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (NoWindowConfigured)" },
     Row { name: "observe", spec: reboot, setup: |scene| scene.settings.mode = Mode::Observe, events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: control (ObserveMode): mode is observe" },
-    Row { name: "a person waives it", spec: window_overridden, setup: |scene| window(scene, "22:00", "00:30"), events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: "started:info finished:warning", text: "gate window waived by anna: agreed by phone" },
+    Row { name: "an operator overrides the window", spec: window_overridden, setup: |scene| window(scene, "22:00", "00:30"), events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: "started:info finished:warning", text: "gate window overridden by anna: agreed by phone" },
     Row { name: "the hard stop is frozen", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(20), events: &[(Draining, 1, no_windows)], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
-    Row { name: "the mode is asked at the start", spec: reboot, setup: healthy, events: &[(Cordoning, 2, observes)], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
-    Row { name: "a person's word comes first", spec: unclaimed, setup: closes, events: &[(Acting, 1, |sim| { a_minute(sim); cancel(sim); })], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
+    Row { name: "the mode is checked only at the start", spec: reboot, setup: healthy, events: &[(Cordoning, 2, observes)], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: "is done" },
+    Row { name: "an operator command takes precedence", spec: unclaimed, setup: closes, events: &[(Acting, 1, |sim| { a_minute(sim); cancel(sim); })], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
     Row { name: "what was claimed in time counts", spec: unclaimed, setup: closes, events: &[(Acting, 2, |sim| { claim(sim); report_done(sim); sim.scene.start_action(); a_minute(sim); })], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: DONE, text: "is done" },
 ];
 

@@ -1,4 +1,4 @@
-//! A small pure world: JSON documents, a clock that steps set, and what a cluster does to acts.
+//! A small in-memory cluster: JSON documents, a manual clock, and the reactions to effects.
 
 use std::collections::BTreeSet;
 
@@ -19,23 +19,23 @@ use crate::plan::{LeaderPlacement, Rejection};
 pub(super) const TARGET: &str = "worker2";
 pub(super) const UID: &str = "uid-record";
 
-/// How pods answer to their eviction.
+/// How pods react to an eviction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pods {
     GoAtOnce,
     GoAfter(i64),
-    /// A budget refuses.
+    /// A PodDisruptionBudget refuses the eviction.
     Stay,
 }
 
-/// What the cluster is like.
+/// The behavior of the cluster.
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "independent faults")]
 pub(super) struct Cluster {
     pub pods: Pods,
-    /// Seconds from the act to the node's going down; none: it never does.
+    /// Seconds from the action until the node goes down, or `None` if it never does.
     pub reboots_after: Option<i64>,
-    /// Seconds that it is away; none: it never comes back.
+    /// Seconds that the node is down, or `None` if it never returns.
     pub away_for: Option<i64>,
     /// The action reports failure.
     pub action_fails: bool,
@@ -44,9 +44,9 @@ pub(super) struct Cluster {
     pub preflight_status: Value,
     pub rejects_pods: bool,
     pub unreadable: BTreeSet<SourceId>,
-    /// A pair of the matrix that is red.
+    /// One path of the matrix is broken.
     pub broken_path: bool,
-    /// What writes to nodes answer.
+    /// Writes to nodes fail.
     pub writes_fail: bool,
     pub canary: super::canary::CanaryBehavior,
 }
@@ -69,7 +69,7 @@ impl Default for Cluster {
     }
 }
 
-/// Something that the world does by itself.
+/// An event that the cluster has scheduled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scheduled {
     NodeDown,
@@ -80,7 +80,7 @@ pub(super) enum Scheduled {
     Sentinel { remove: bool, too_late: bool },
 }
 
-/// The world and the record.
+/// The cluster and the Maintenance under test.
 #[derive(Clone)]
 pub(super) struct Scene {
     pub world: World,
@@ -95,9 +95,9 @@ pub(super) struct Scene {
     /// Boot IDs that action pods were created for.
     pub pods_created: Vec<String>,
     pub answers: EvictionHistory,
-    /// Records of other nodes, as the API has them.
+    /// The Maintenances of other nodes, as API documents.
     pub others: Vec<Value>,
-    /// Where our own pod runs, where that is known.
+    /// Where the leader's pod runs, if known.
     pub placement: Option<LeaderPlacement>,
     pub outage: Option<Outage>,
     pub rejection: Option<Rejection>,
@@ -168,7 +168,7 @@ impl Scene {
         }
     }
 
-    // --- what is seen ---
+    // --- facts ---
 
     pub(super) fn facts(&mut self) -> Facts {
         self.refresh();
@@ -200,7 +200,7 @@ impl Scene {
             (cell.verdict, cell.detail) = (CellVerdict::Broken, "500 with Audit-Id".to_owned());
         }
         facts.matrix = Observation::Known { value: matrix, at: self.now };
-        // Custom gates never hold here.
+        // Custom gates always fail here.
         for gate in &self.settings.custom {
             let value = gate.http.iter().flat_map(|probe| probe.evaluate(503, b"")).collect();
             facts.custom.insert((gate.id, String::new()), Observation::Known { value, at: self.now });
@@ -208,7 +208,7 @@ impl Scene {
         facts
     }
 
-    /// Heartbeats of what is up.
+    /// Renews the heartbeats of everything that is up.
     fn refresh(&mut self) {
         let now = self.now;
         let ago = |seconds: i64| json!(later(now, -seconds).to_string());
@@ -229,11 +229,11 @@ impl Scene {
         *self.world.of(SourceId::Maintenances) = records;
     }
 
-    // --- what happens by itself ---
+    // --- scheduled events ---
 
     pub(super) fn tick(&mut self) {
         loop {
-            // In the order of time, also what follows from one another.
+            // Process events in time order, including those that they schedule.
             let due = self.scheduled.iter().enumerate().filter(|(_, (at, _))| *at <= self.now);
             let Some((index, _)) = due.min_by_key(|(_, (at, _))| *at) else { return };
             let (at, event) = self.scheduled.remove(index);
@@ -272,7 +272,7 @@ impl Scene {
 
     fn boot_at(&mut self, at: Timestamp) {
         self.boots += 1;
-        // The pod that makes the sentinel compares the boot ID when it runs, not when it is created.
+        // The sentinel pod checks the boot ID when it runs, not when it is created.
         for (_, event) in &mut self.scheduled {
             if let Scheduled::Sentinel { too_late, .. } = event {
                 *too_late = true;
@@ -292,7 +292,7 @@ impl Scene {
         self.touch(name);
     }
 
-    /// The act reached the node.
+    /// The action reached the node.
     pub(super) fn start_action(&mut self) {
         if let Some(after) = self.cluster.reboots_after {
             self.scheduled.push((later(self.now, after), Scheduled::NodeDown));
@@ -314,7 +314,7 @@ impl Scene {
         }
     }
 
-    /// Sets or lifts a cordon as a field manager does: the field changes hands only where its value changes.
+    /// Sets or removes a cordon as a field manager does: ownership changes only if the value changes.
     pub(super) fn cordon(&mut self, name: &str, unschedulable: bool, manager: &str) {
         let Some(node) = self.find(name) else { return };
         let is = node["spec"]["unschedulable"] == true;
@@ -348,7 +348,7 @@ impl Scene {
         serde_json::from_str(text).ok()
     }
 
-    /// `schedulable`, or `cordoned by` whom; `, owned` where our annotation is there.
+    /// `schedulable` or `cordoned by MANAGER`, followed by `, owned` if the owner annotation is present.
     pub(super) fn node_line(&mut self) -> String {
         let owned = if self.owner().is_some() { ", owned" } else { "" };
         let Some(node) = self.find(TARGET) else { return "gone".to_owned() };

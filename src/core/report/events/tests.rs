@@ -1,4 +1,4 @@
-//! What is told, and that a repeated step tells nothing new.
+//! Tests of which Events are created, and that a repeated step creates no new ones.
 
 use super::*;
 use crate::api::Time;
@@ -70,10 +70,10 @@ fn phase_change_creates_one_event_each_for_run_and_node() {
         let before = status("Other", 0);
         let events = changes(&record(), Some(&before), &new);
         assert_eq!(lines(&events), [format!("Maintenance {expected} 1"), format!("Node {expected} 1")], "{phase}");
-        assert_eq!(events, changes(&record(), None, &new), "{phase}: repeated, by whomever, it is the same");
+        assert_eq!(events, changes(&record(), None, &new), "{phase}: a repeated step creates the same Events");
         assert_eq!(changes(&record(), Some(&new), &new), [], "{phase}: nothing changed");
         let later = changes(&record(), None, &status(phase, 8));
-        assert_ne!(events[0].name, later[0].name, "{phase}: entered again it is another one");
+        assert_ne!(events[0].name, later[0].name, "{phase}: entering it again creates a new Event");
         assert_ne!(events[0].name, events[1].name);
         assert_eq!(events[0].at, at(7));
     }
@@ -126,7 +126,7 @@ fn each_blocking_gate_has_its_own_repeating_event() {
         let names = |events: &[EventNote]| events.iter().map(|note| note.name.clone()).collect::<Vec<_>>();
         assert_eq!(names(&events), names(&again), "{phase}: one series");
         status.blocked_since = None;
-        assert_eq!(blocking(&record, &status, at(*seconds)), [], "{phase}: it goes on");
+        assert_eq!(blocking(&record, &status, at(*seconds)), [], "{phase}: no longer blocked");
     }
 }
 
@@ -144,7 +144,7 @@ fn halt_creates_events_at_start_and_end() {
         ("held", status("Held", 0), halted_after("Held"), begins.to_vec()),
         ("and goes on", halted_after("Held"), status("Held", 0), ends.to_vec()),
         ("it is still so", halted_after("Held"), halted_after("Held"), none.to_vec()),
-        ("a wish: its gate says it", status("Pending", 0), halted_after("Pending"), none.to_vec()),
+        ("a request: reported by its gate", status("Pending", 0), halted_after("Pending"), none.to_vec()),
     ];
     for (name, old, new, expected) in rows {
         assert_eq!(lines(&changes(&record(), Some(&old), &new)), expected, "{name}");
@@ -167,7 +167,7 @@ fn events_respect_api_limits() {
         assert!(reason.len() <= 128 && reason.chars().all(char::is_alphanumeric), "{reason}");
     }
     let twice = EventReason::ALL.iter().find(|one| Reason::ALL.iter().any(|reason| reason.as_str() == one.as_str()));
-    assert_eq!(twice, None, "an Event's reason means one thing");
+    assert_eq!(twice, None, "Event reasons must not collide with gate reasons");
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn unreadable_key_event_is_in_the_config_map_namespace() {
     let problem = UnreadableKey { key: "since", problem: "expected value".into(), text: "x".into(), replaced: false };
     let note = unreadable(&problem, "maint", "cm-1", at(0));
     assert_eq!((note.namespace(), note.regarding.uid.as_str(), note.warning), ("maint", "cm-1", true));
-    assert_eq!(note.note, "ConfigMap maint-state: data.since cannot be read: expected value; it stays as it is");
+    assert_eq!(note.note, "ConfigMap maint-state: data.since cannot be read: expected value; it was left unchanged");
     let other = UnreadableKey { text: "y".into(), ..problem };
     assert_ne!(note.name, unreadable(&other, "maint", "cm-1", at(0)).name, "another text is another problem");
 }

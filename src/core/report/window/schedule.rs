@@ -1,4 +1,4 @@
-//! Which reports are to be made: one for each opening of a window, whoever leads when it is over.
+//! Decides which window reports are due. The leader creates one for each window occurrence after it ends.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -9,12 +9,12 @@ use crate::config::Settings;
 use crate::mutant;
 use crate::windows;
 
-/// How far back a missing report is still made: after that nobody waits for it.
+/// How far back a missing report is still created.
 const LOOKBACK: SignedDuration = SignedDuration::from_hours(24);
-/// How long a report waits for a run that is still at work: a person at breakfast wants to know that much.
+/// How long a report waits for a run that is still in flight.
 const MAX_DELAY: SignedDuration = SignedDuration::from_hours(2);
 
-/// The openings that ended within the last day, the oldest first.
+/// The window occurrences that ended within the last day, oldest first.
 #[must_use]
 pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
     let from = now.saturating_sub(LOOKBACK).unwrap_or(now);
@@ -29,7 +29,7 @@ pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
         .collect()
 }
 
-/// A report that nobody has begun yet.
+/// A new, empty report for a window occurrence.
 #[must_use]
 pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
     let spec =
@@ -37,7 +37,7 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
     MaintenanceReport::new(&window_report_name(span), spec)
 }
 
-/// Whether the report of this opening is to be made now.
+/// Whether the report for this window occurrence is due.
 #[must_use]
 pub fn is_due(input: &WindowInput<'_>) -> bool {
     let ended = input.span.ends_at.instant();

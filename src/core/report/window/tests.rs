@@ -1,4 +1,4 @@
-//! Windows with all that can come of them.
+//! Tests for each possible result of a window.
 
 use super::super::testing::{at, record};
 use super::*;
@@ -12,7 +12,7 @@ fn span() -> WindowSpan {
     }
 }
 
-/// A run that began at a time of the night and is, or ended, in this phase since 01:20.
+/// Builds a run that started at `time` and has been in `phase` since 01:20.
 fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
     let mut record = record(phase, |status| {
         outcome.clone_into(&mut status.outcome);
@@ -88,11 +88,11 @@ struct Row {
 fn reports_a_verdict_with_nodes_and_reasons() {
     let rows = [
         Row {
-            name: "a quiet night is told as well",
+            name: "a window without requests is reported too",
             mode: "auto",
             records: vec![],
             verdict: WindowVerdict::Quiet,
-            message: "nightly-2026-11-30: nobody asked for anything",
+            message: "nightly-2026-11-30: no maintenance was requested",
             lines: &[],
         },
         Row {
@@ -100,21 +100,20 @@ fn reports_a_verdict_with_nodes_and_reasons() {
             mode: "auto",
             records: vec![started_run("worker2", "01:10:00", "Succeeded", "Proven")],
             verdict: WindowVerdict::Done,
-            message: "nightly-2026-11-30: 1 node maintained and proven (worker2)",
-            lines: &["- worker2 Succeeded Proven in 00:10:00: boot a -> b, matrix 9/9 -> 9/9"],
+            message: "nightly-2026-11-30: 1 node maintained and verified (worker2)",
+            lines: &["- worker2 Succeeded Proven in 10m: boot a -> b, matrix 9/9 -> 9/9"],
         },
         Row {
-            name: "an outage of DNS is told",
+            name: "a DNS outage is reported",
             mode: "auto",
             records: vec![without_dns(started_run("worker2", "01:10:00", "Succeeded", "Proven"))],
             verdict: WindowVerdict::Done,
-            message: "nightly-2026-11-30: 1 node maintained and proven (worker2)",
-            lines: &[
-                "- worker2 Succeeded Proven in 00:10:00: boot a -> b, matrix 9/9 -> 9/9; NO DNS for 4 s (unknown for 6 s)",
-            ],
+            message: "nightly-2026-11-30: 1 node maintained and verified (worker2)",
+            lines: &["- worker2 Succeeded Proven in 10m: boot a -> b, matrix 9/9 -> 9/9; NO DNS for 4 s (unknown for \
+                 6 s)"],
         },
         Row {
-            name: "held first, then who waits",
+            name: "held runs first, waiting nodes last",
             mode: "auto",
             records: vec![
                 started_run("worker1", "01:05:00", "Succeeded", "Proven"),
@@ -122,11 +121,12 @@ fn reports_a_verdict_with_nodes_and_reasons() {
                 request("worker3", vec![closed(), rebuilding()]),
             ],
             verdict: WindowVerdict::Attention,
-            message: "nightly-2026-11-30: 1 node held (worker2); 1 node maintained and proven (worker1); 1 node waiting (worker3)",
+            message: "nightly-2026-11-30: 1 node held (worker2); 1 node maintained and verified (worker1); 1 node \
+                 waiting (worker3)",
             lines: &[
-                "- worker2 Held KubeletUnreachable in 04:45:00: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)",
-                "- worker1 Succeeded Proven in 00:15:00: boot a -> b, matrix 9/9 -> 9/9",
-                "- worker3 waits, for 04:00:00: LonghornRebuilding: volume pvc-1 is rebuilding",
+                "- worker2 Held KubeletUnreachable in 4h45m: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)",
+                "- worker1 Succeeded Proven in 15m: boot a -> b, matrix 9/9 -> 9/9",
+                "- worker3 waiting for 4h: LonghornRebuilding: volume pvc-1 is rebuilding",
             ],
         },
         Row {
@@ -135,18 +135,18 @@ fn reports_a_verdict_with_nodes_and_reasons() {
             records: vec![started_run("worker2", "00:10:00", "Held", "NodeNotBack")],
             verdict: WindowVerdict::Attention,
             message: "nightly-2026-11-30: 1 node held (worker2)",
-            lines: &["- worker2 Held NodeNotBack in 05:50:00: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)"],
+            lines: &["- worker2 Held NodeNotBack in 5h50m: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)"],
         },
         Row {
-            name: "of an earlier window and over",
+            name: "finished in an earlier window",
             mode: "auto",
             records: vec![started_run("worker2", "00:10:00", "Failed", "DrainDeadline")],
             verdict: WindowVerdict::Quiet,
-            message: "nightly-2026-11-30: nobody asked for anything",
+            message: "nightly-2026-11-30: no maintenance was requested",
             lines: &[],
         },
         Row {
-            name: "one went wrong, and what else waits is known by nothing but the closed window",
+            name: "a run failed, and the waiting node is only blocked by the closed window",
             mode: "auto",
             records: vec![
                 in_window(started_run("worker2", "01:15:00", "Failed", "DrainDeadline")),
@@ -155,41 +155,43 @@ fn reports_a_verdict_with_nodes_and_reasons() {
             verdict: WindowVerdict::Attention,
             message: "nightly-2026-11-30: 1 node not maintained (worker2); 1 node waiting (worker3)",
             lines: &[
-                "- worker2 Failed DrainDeadline in 00:05:00: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)",
-                "- worker3 waits, for 04:00:00: WindowStopped: worker2-1 on worker2 is or was Failed (DrainDeadline): nobody else started in this window",
+                "- worker2 Failed DrainDeadline in 5m: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)",
+                "- worker3 waiting for 4h: WindowStopped: worker2-1 on worker2 failed (DrainDeadline), so no \
+                 further run started in this window",
             ],
         },
         Row {
-            name: "nothing went wrong in it",
+            name: "no run failed",
             mode: "auto",
             records: vec![
                 in_window(started_run("worker2", "01:15:00", "Succeeded", "Proven")),
                 request("worker3", vec![closed()]),
             ],
             verdict: WindowVerdict::Waiting,
-            message: "nightly-2026-11-30: 1 node maintained and proven (worker2); 1 node waiting (worker3)",
+            message: "nightly-2026-11-30: 1 node maintained and verified (worker2); 1 node waiting (worker3)",
             lines: &[
-                "- worker2 Succeeded Proven in 00:05:00: boot a -> b, matrix 9/9 -> 9/9",
-                "- worker3 waits, for 04:00:00: OutsideWindow: closed",
+                "- worker2 Succeeded Proven in 5m: boot a -> b, matrix 9/9 -> 9/9",
+                "- worker3 waiting for 4h: OutsideWindow: closed",
             ],
         },
         Row {
-            name: "only the turn did not come",
+            name: "a request that was never evaluated",
             mode: "auto",
             records: vec![request("worker3", vec![])],
             verdict: WindowVerdict::Waiting,
             message: "nightly-2026-11-30: 1 node waiting (worker3)",
-            lines: &["- worker3 waits: was never judged"],
+            lines: &["- worker3 waiting: not evaluated"],
         },
         Row {
             name: "observe: what would have been done",
             mode: "observe",
             records: vec![request("worker1", vec![observed()]), request("worker3", vec![observed(), rebuilding()])],
             verdict: WindowVerdict::Observed,
-            message: "nightly-2026-11-30: mode observe keeps kured waiting since 2026-11-30T01:00:00Z: would have begun with worker1; 1 node waiting (worker3)",
+            message: "nightly-2026-11-30: observe mode has blocked kured since 2026-11-30T01:00:00Z; would have \
+                 started worker1; 1 node waiting (worker3)",
             lines: &[
-                "- worker1 waits, for 04:00:00: ObserveMode: mode is observe",
-                "- worker3 waits, for 04:00:00: LonghornRebuilding: volume pvc-1 is rebuilding",
+                "- worker1 waiting for 4h: ObserveMode: mode is observe",
+                "- worker3 waiting for 4h: LonghornRebuilding: volume pvc-1 is rebuilding",
             ],
         },
         Row {
@@ -197,7 +199,7 @@ fn reports_a_verdict_with_nodes_and_reasons() {
             mode: "observe",
             records: vec![],
             verdict: WindowVerdict::Observed,
-            message: "nightly-2026-11-30: mode observe, nothing is touched: nobody asked for anything",
+            message: "nightly-2026-11-30: observe mode, nothing was changed; no maintenance was requested",
             lines: &[],
         },
     ];

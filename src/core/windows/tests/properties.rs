@@ -1,4 +1,4 @@
-//! What holds for every window at every instant.
+//! Property tests for windows.
 
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
@@ -7,8 +7,7 @@ use super::super::{Occurrence, WindowState, next_occurrences, state};
 use super::{HOUR, at};
 use crate::config::{TimeOfDay, Weekday, Window, WindowDuration};
 
-/// Zones whose clocks change in different ways: never, by an hour in both hemispheres, by half an hour, around
-/// midnight, by a whole day.
+/// Zones with different clock changes: none, one hour in both hemispheres, 30 minutes, around midnight, and a full day.
 const ZONES: [&str; 8] = [
     "UTC",
     "Europe/Berlin",
@@ -20,7 +19,7 @@ const ZONES: [&str; 8] = [
     "Pacific/Apia",
 ];
 
-/// Changes of clocks: Berlin's two, the day that Samoa left out, Cairo's midnight.
+/// Clock changes: both in Berlin, the day that Samoa skipped, and midnight in Cairo.
 const CHANGES: [&str; 4] =
     ["2026-03-29T01:00:00Z", "2026-10-25T01:00:00Z", "2011-12-30T10:00:00Z", "2024-04-25T22:00:00Z"];
 
@@ -36,7 +35,7 @@ fn any_window() -> impl Strategy<Value = Window> {
         any_time().prop_map(|end| (None, Some(end))),
     ];
     (days, any_time(), close, prop::sample::select(&ZONES[..])).prop_filter_map(
-        "an end that is the start",
+        "the end equals the start",
         |(days, start, (duration, end), zone)| {
             let zone = zone.parse().expect("a zone");
             (end != Some(start)).then(|| Window { name: "w".to_owned(), days, start, duration, end, zone })
@@ -44,7 +43,7 @@ fn any_window() -> impl Strategy<Value = Window> {
     )
 }
 
-/// Seconds from 2011 to 2037, often near a change of the clocks.
+/// A time between 2011 and 2037, often near a clock change.
 fn any_now() -> impl Strategy<Value = Timestamp> {
     let near = (prop::sample::select(&CHANGES[..]), -700_000_i64..700_000)
         .prop_map(|(change, seconds)| at(change) + SignedDuration::from_secs(seconds));
@@ -56,7 +55,7 @@ fn any_now() -> impl Strategy<Value = Timestamp> {
 proptest! {
     #![proptest_config(crate::sample::properties(512))]
 
-    /// By the definition, from the days alone: open at T if some day's opening began not after T and ends after it.
+    /// By definition, a window is open at T if an occurrence starts at or before T and ends after T.
     #[test]
     fn open_state_matches_the_definition(
         windows in prop::collection::vec(any_window(), 0..4),
@@ -83,8 +82,8 @@ proptest! {
         prop_assert_eq!(matches!(state(&windows, HOUR, now), WindowState::Open(_)), defined);
     }
 
-    /// A stretch has one beginning and one end, whenever it is asked; outside it the next opening is where it is open
-    /// again, and not a second earlier.
+    /// An open period has the same bounds at every time within it. Outside one, the windows open exactly when the next
+    /// occurrence starts.
     #[test]
     fn states_and_occurrences_agree(windows in prop::collection::vec(any_window(), 1..4), now in any_now()) {
         let second = SignedDuration::from_secs(1);
@@ -95,7 +94,7 @@ proptest! {
                 prop_assert!(open.since <= open.opening.starts_at && open.opening.ends_at <= open.ends_at);
                 prop_assert!(open.since <= now && now < open.ends_at && open.latest_start < open.ends_at);
                 prop_assert!(is_open(open.since) && is_open(open.ends_at - second));
-                // Further than a week the stretch may go on.
+                // An open period that reaches beyond a week may be truncated.
                 let days = SignedDuration::from_hours(7 * 24);
                 if open.ends_at.duration_since(now) < days {
                     prop_assert!(!is_open(open.ends_at));
@@ -120,8 +119,7 @@ proptest! {
         }
     }
 
-    /// Later is never earlier: openings are sorted, all lie ahead, have ids of their own, and follow each other the
-    /// same way whichever instant is asked.
+    /// Upcoming occurrences are sorted, in the future, uniquely named, and consistent between query times.
     #[test]
     fn occurrences_are_monotonic(
         window in any_window(),
@@ -139,7 +137,7 @@ proptest! {
         let after = next_occurrences(&windows, later, 5);
         prop_assert!(after[0].starts_at >= found[0].starts_at);
         for opening in found.iter().filter(|opening| opening.starts_at > later) {
-            prop_assert!(after.contains(opening), "{} is forgotten", opening.id());
+            prop_assert!(after.contains(opening), "{} is missing", opening.id());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Kubeconfigs that cannot be used, and certificates over real sockets.
+//! Tests for unusable kubeconfigs, and for certificate verification over real sockets.
 
 use std::io::Write as _;
 
@@ -44,16 +44,28 @@ async fn unusable_kubeconfigs_report_cause_and_remedy() {
     let rows = [
         ("missing file", missing, None, "no-kubeconfig", "/nowhere/kubeconfig"),
         ("rubbish", path(&rubbish), None, "bad-kubeconfig", "parse"),
-        ("empty", path(&empty), None, "bad-context", "it has: none"),
-        ("no current context", path(&good), None, "bad-context", "names no current context; it has: good, blind"),
-        ("unknown context", path(&good), Some("prod"), "bad-context", "no context `prod`; it has: good, blind"),
+        ("empty", path(&empty), None, "bad-context", "available contexts: none"),
+        (
+            "no current context",
+            path(&good),
+            None,
+            "bad-context",
+            "has no current context; available contexts: good, blind",
+        ),
+        (
+            "unknown context",
+            path(&good),
+            Some("prod"),
+            "bad-context",
+            "no context `prod`; available contexts: good, blind",
+        ),
         ("context without cluster", path(&good), Some("dangling"), "bad-kubeconfig", "none"),
         (
             "unverified",
             path(&good),
             Some("blind"),
             "insecure",
-            "switches off certificate verification for https://127.0.0.1:1",
+            "disables certificate verification for https://127.0.0.1:1",
         ),
         ("missing authority", path(&good), Some("lost"), "bad-kubeconfig", "/nowhere/ca.crt"),
         ("missing token file", path(&good), Some("keyless"), "credentials", "/nowhere/token"),
@@ -112,7 +124,7 @@ fn probes_do_not_use_the_main_credentials() {
     let mut config = Config::new("https://x:1".parse().expect("a URL"));
     config.auth_info.token = Some("ours".to_owned().into());
     config.auth_info.client_certificate = Some("/ours.crt".into());
-    config.auth_info.impersonate = Some("somebody".into());
+    config.auth_info.impersonate = Some("another-user".into());
     let access = Access::from_config(config).expect("verifies");
     for (row, other, file) in [
         ("anonymous", access.anonymous(), None),
@@ -127,8 +139,7 @@ fn probes_do_not_use_the_main_credentials() {
     assert!(matches!(error, ClientError::Credentials { .. }), "{error}");
 }
 
-/// The certificate authority of a server with a certificate for these names that answers every connection with a
-/// ready API server, and its address.
+/// Starts a fake ready API server with a certificate for `names`. Returns its CA certificate and its address.
 async fn tls_server(names: &[&str]) -> (Vec<u8>, String) {
     let tls = TlsListener::bind(names).await;
     let (root, address) = (tls.root.clone(), tls.address.clone());
@@ -202,11 +213,11 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
     for name in ["127.0.0.1", "kubernetes.default.svc"] {
         let (root, address) = tls_server(&[name]).await;
         let (options, _file) = options(&root);
-        let gone = connect(&options, &clock).await.err().expect("nobody listens there");
+        let gone = connect(&options, &clock).await.err().expect("nothing listens there");
         assert!(matches!(gone, ClientError::Unreachable { .. }) && gone.is_transient(), "{gone}");
         let (access, _) =
             connect_at(&options, &address, &clock).await.unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_eq!(access.server(), "https://127.0.0.1:1/", "probes go where they went");
+        assert_eq!(access.server(), "https://127.0.0.1:1/", "the configured server is unchanged");
     }
     let (_, address) = tls_server(&["127.0.0.1"]).await;
     let (foreign, _) = tls_server(&["127.0.0.1"]).await;

@@ -1,4 +1,4 @@
-//! Lanes, limits, and answers that come one by one.
+//! Tests for eviction queues, limits and response handling.
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
@@ -10,10 +10,10 @@ use crate::controller::watch::{NodeState, WatchEvent, WatchEvents, WatchTarget, 
 use crate::execute::{StateWrite, WriteError};
 use crate::runtime::Clock;
 
-/// As many as the settings say by default.
+/// The default of `parallel_evictions`.
 const IN_FLIGHT: usize = 16;
 
-/// What the API answers: by the pod's name, after so many milliseconds; "hang" never.
+/// A fake API server. The pod name encodes the response and its delay in milliseconds. "hang" never gets a response.
 struct Api {
     clock: Clock,
     sent: Mutex<Vec<(String, u128, PodPresence)>>,
@@ -47,11 +47,11 @@ impl Fenced for Api {
         _: &Maintenance,
         _: &MaintenanceStatus,
     ) -> Result<Maintenance, WriteError> {
-        Err(WriteError::Invalid("not asked for".to_owned()))
+        Err(WriteError::Invalid("unexpected call".to_owned()))
     }
 
     async fn write_state(&self, _: &LeaseGuard, _: &StateWrite) -> Result<(), WriteError> {
-        Err(WriteError::Invalid("not asked for".to_owned()))
+        Err(WriteError::Invalid("unexpected call".to_owned()))
     }
 
     async fn evict(
@@ -84,11 +84,11 @@ impl Fenced for Api {
     }
 
     async fn perform(&self, _: &LeaseGuard, _: &Maintenance, _: &Effect) -> Result<(), WriteError> {
-        Err(WriteError::Invalid("not asked for".to_owned()))
+        Err(WriteError::Invalid("unexpected call".to_owned()))
     }
 }
 
-/// A watch that shows these pods at the beginning, then the rest, each after so many milliseconds, and never ends.
+/// A fake watch that emits each event after its delay in milliseconds and never ends.
 struct Script(Clock, Vec<(u64, &'static str, bool, bool)>);
 
 impl Watches for Script {
@@ -135,7 +135,7 @@ fn clock() -> Clock {
     Clock::simulated("2026-11-30T02:00:00Z".parse().expect("a time"))
 }
 
-/// Sends for so long, after each of these steps at its millisecond.
+/// Submits each step at its time in milliseconds and runs for `seconds`.
 async fn run_steps(steps: &[(u64, &[(&str, &str)])], watch: Option<Script>, seconds: u64) -> (Api, Evictions, u64) {
     let clock = clock();
     let api = Api::new(&clock);
@@ -185,7 +185,7 @@ fn recorded_responses(evictions: &Evictions) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn sends_one_per_queue_and_reports_refusals_immediately() {
-    // The slowest of them keeps neither the answers of the others back nor the rest of another lane.
+    // The slowest eviction delays neither the other responses nor other queues.
     let step: &[(&str, &str)] =
         &[("ok-100-a", "x"), ("ok-100-b", "x"), ("ok-5000", ""), ("full-250", "y"), ("ok-1", "y")];
     let (api, evictions, wakes) = run_steps(&[(0, step)], None, 3).await;
@@ -206,12 +206,12 @@ async fn limits_parallel_evictions() {
 async fn next_step_replaces_unsent_evictions() {
     let first: &[(&str, &str)] = &[("ok-2000", "x"), ("ok-1", "x")];
     let rows: [(&str, &[(u64, &[(&str, &str)])], &[&str]); 6] = [
-        ("nothing more is wanted", &[(0, first), (500, &[])], &["ok-2000@0"]),
-        ("the lane is still in use", &[(0, first), (500, &[("ok-7", "x")])], &["ok-2000@0", "ok-7@2000"]),
-        ("it is on its way already", &[(0, first), (500, &[("ok-2000", "x")])], &["ok-2000@0"]),
+        ("the next step has no evictions", &[(0, first), (500, &[])], &["ok-2000@0"]),
+        ("the queue is still busy", &[(0, first), (500, &[("ok-7", "x")])], &["ok-2000@0", "ok-7@2000"]),
+        ("already in flight", &[(0, first), (500, &[("ok-2000", "x")])], &["ok-2000@0"]),
         ("refused just now", &[(0, &[("full-0", "")]), (150, &[("full-0", "")])], &["full-0@0"]),
         ("refused a while ago", &[(0, &[("full-0", "")]), (1500, &[("full-0", "")])], &["full-0@0", "full-0@1500"]),
-        ("too late: its gates were asked long ago", &[(0, &[("ok-11000", "x"), ("ok-1", "x")])], &["ok-11000@0"]),
+        ("the gate evaluation has expired", &[(0, &[("ok-11000", "x"), ("ok-1", "x")])], &["ok-11000@0"]),
     ];
     for (row, steps, expected) in rows {
         let (api, _, _) = run_steps(steps, None, 14).await;
@@ -225,7 +225,7 @@ async fn throttling_cancels_all_unsent_evictions() {
     let (api, evictions, _) = run_steps(&[(0, step)], None, 3).await;
     assert_eq!(api.sent(), ["busy-100@0", "ok-150@0"]);
     assert_eq!(recorded_responses(&evictions), ["busy-100 throttled", "ok-150 accepted"]);
-    // Its Retry-After of a second holds for all pods, until 1100 here.
+    // The Retry-After of one second applies to all pods, here until 1100 ms.
     let steps: &[(u64, &[(&str, &str)])] =
         &[(0, &[("busy-100", "")]), (1000, &[("ok-1", "")]), (1200, &[("ok-2", "")])];
     let (api, _, _) = run_steps(steps, None, 3).await;
@@ -246,13 +246,13 @@ async fn watch_is_checked_first_and_replaces_a_lost_response() {
             &["hang gone", "ok-1 accepted", "ok-2 accepted"],
         ),
         (
-            "it ends while the answer is waited for",
+            "the pod starts terminating before the response",
             script(&[(0, "hang", false, false), (300, "hang", true, false)]),
             &["hang@1", "ok-2@1", "ok-1@2300"],
             &["ok-2 accepted", "hang accepted", "ok-1 accepted"],
         ),
         (
-            "it goes while the answer is waited for",
+            "the pod is deleted before the response",
             script(&[(0, "hang", false, false), (300, "hang", false, true)]),
             &["hang@1", "ok-2@1", "ok-1@2300"],
             &["ok-2 accepted", "hang gone", "ok-1 accepted"],

@@ -1,4 +1,4 @@
-//! Every answer of the eviction API, and what is made of it.
+//! Tests for the classification of eviction responses.
 
 use std::sync::Arc;
 
@@ -48,9 +48,9 @@ fn distinguishes_budgets_from_throttling() {
         ("spent", budget(needs, None), refused(Some("web"), needs, None)),
         ("failed sync", budget(sync, None), refused(Some("web"), sync, None)),
         ("not observed", budget(wait, Some(10)), refused(Some("web"), wait, Some(10))),
-        ("other words", budget("no", None), refused(None, "no", None)),
+        ("another message", budget("no", None), refused(None, "no", None)),
         (
-            "a cause without words",
+            "a cause without a message",
             status(429, "TooManyRequests", "no", json!({"causes": [{"reason": "DisruptionBudget"}]})),
             refused(None, "no", None),
         ),
@@ -97,7 +97,11 @@ fn classifies_other_responses_by_cause() {
         ("no such resource", status(404, "NotFound", "could not find the requested resource", json!({})), "unknown"),
         ("another uid", status(409, "Conflict", "Precondition failed: UID", Value::Null), "uid-conflict"),
         ("the namespace ends", status(403, "Forbidden", "forbidden", ends), "namespace-terminating"),
-        ("no right", status(403, "Forbidden", "pods \"a\" is forbidden: User", json!({"kind": "pods"})), "forbidden"),
+        (
+            "no permission",
+            status(403, "Forbidden", "pods \"a\" is forbidden: User", json!({"kind": "pods"})),
+            "forbidden",
+        ),
         ("not known", status(401, "Unauthorized", "Unauthorized", Value::Null), "transient"),
         ("two budgets", status(500, "", two, Value::Null), "two-budgets"),
         ("a webhook", status(400, "", denied, Value::Null), "webhook-denied"),
@@ -151,7 +155,7 @@ fn skips_a_pod_that_differs_from_the_plan() {
     for (row, pod, expected) in rows {
         assert_eq!(compare_with_plan(pod.as_ref(), "n1", &eviction), expected, "{row}");
     }
-    // The key that guards it is the API's own, not Rust's: a wrong one is dropped without an error by a lenient server.
+    // Check the API's spelling of the precondition key. A lenient server would silently drop a wrong one.
     assert_eq!(body(&eviction)["deleteOptions"], json!({"preconditions": {"uid": "u"}}));
     let typed: k8s_openapi::api::policy::v1::Eviction = serde_json::from_value(body(&eviction)).expect("an Eviction");
     let uid = typed.delete_options.and_then(|options| options.preconditions?.uid);

@@ -1,4 +1,4 @@
-//! Which API servers are expected.
+//! Tests for the set of expected API servers.
 
 use jiff::Timestamp;
 use maint_core::facts::{EndpointSlice, Listed, Source};
@@ -84,7 +84,7 @@ fn combines_labels_settings_stored_state_and_slice() {
             ],
         ),
         (
-            "the second family of a node is no further server",
+            "a dual-stack node counts once",
             facts(&three, &[], &[slice("default", "kubernetes", &["fd00::1"])]),
             &plain,
             &["s1 10.0.0.1:6443 on s1", "s2 10.0.0.2:6443 on s2"],
@@ -118,26 +118,31 @@ fn fails_when_the_servers_cannot_be_determined() {
     let slice_only = facts(&[node("w1", false, &["10.0.0.3"])], &[], &[slice("default", "kubernetes", &["10.0.0.9"])]);
     let rows = vec![
         ("no nodes read", Facts::default(), FailureKind::Server, "nodes were not read"),
-        ("only the slice", slice_only, FailureKind::Partial, "[control_plane] api_servers names none"),
+        ("only the slice", slice_only, FailureKind::Partial, "[control_plane] api_servers is empty"),
         (
             "only a malformed Node",
             facts(&[json!({"metadata": {"name": "x"}})], &[], &[]),
             FailureKind::Partial,
-            "is not known",
+            "cannot determine the API servers",
         ),
         (
-            "memory is no JSON",
+            "the stored state is not JSON",
             facts(&server, &[state("s1=10.0.0.1")], &[]),
             FailureKind::Partial,
-            "data.api-servers cannot be read",
+            "cannot read data.api-servers",
         ),
         (
-            "memory is no map",
+            "the stored state is not a map",
             facts(&server, &[state(r#"["10.0.0.1:6443"]"#)], &[]),
             FailureKind::Partial,
-            "cannot be read",
+            "cannot read data.api-servers",
         ),
-        ("memory unread", unread, FailureKind::Forbidden, "last known good API servers could not be read"),
+        (
+            "the stored state is unreadable",
+            unread,
+            FailureKind::Forbidden,
+            "cannot read the last known good API servers",
+        ),
     ];
     for (row, facts, kind, part) in rows {
         let (found, detail) = expected(&facts, &Settings::default()).expect_err(row);

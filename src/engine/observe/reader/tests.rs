@@ -1,4 +1,4 @@
-//! Every class of answer to a list.
+//! Tests how each kind of list response is classified.
 
 use maint_core::facts::{Node, Source, longhorn};
 use serde_json::json;
@@ -21,7 +21,7 @@ async fn read(spec: &SourceSpec, reply: impl Fn() -> Reply + Send + Sync + 'stat
 async fn classifies_list_errors() {
     type Row = (&'static str, fn() -> Reply, &'static str, &'static str);
     let rows: [Row; 20] = [
-        ("CRD missing", no_such_path, "absent", "does not know this kind"),
+        ("CRD missing", no_such_path, "absent", "does not serve this kind"),
         (
             "aggregated kind missing",
             || status(404, "NotFound", "the server could not find the requested resource"),
@@ -54,7 +54,7 @@ async fn classifies_list_errors() {
         ),
         ("token rejected", || status(401, "Unauthorized", "Unauthorized"), "forbidden", "HTTP 401: Unauthorized"),
         (
-            "CRD just made",
+            "CRD just created",
             || status(429, "TooManyRequests", "storage is (re)initializing"),
             "server",
             "HTTP 429: storage is (re)initializing",
@@ -68,17 +68,17 @@ async fn classifies_list_errors() {
         ("500", || status(500, "", "etcdserver: request timed out"), "server", "HTTP 500: etcdserver"),
         ("503 in plain text", || reply(503, &[], "apiserver not ready"), "server", "HTTP 503: `apiserver not ready`"),
         ("redirect", || reply(302, &[("location", "/login")], ""), "server", "HTTP 302: ``"),
-        ("no answer", no_response, "timeout", "no answer within 15 s"),
+        ("no response", no_response, "timeout", "no response within 15s"),
         ("refused", refused, "transport", "refused"),
         ("cut off", || truncated(200, "{\"kind\":\"VolumeList\",\"items\":["), "transport", "HTTP 200, then cut off"),
         (
-            "rubbish",
+            "not JSON",
             || reply(200, &[], "<html>\u{1b}[31mlogin</html>"),
             "server",
             "no list (expected value at line 1 column 1): `<html>\\u{1b}[31mlogin</html>`",
         ),
         (
-            "half a list, complete by its length",
+            "truncated list with a matching Content-Length",
             || reply(200, &[], "{\"kind\":\"VolumeList\",\"items\":["),
             "server",
             "no list (EOF",

@@ -1,4 +1,4 @@
-//! What an observation does around its sweep.
+//! Tests how an observation keeps its facts fresh during a sweep.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Tokens over a client that answers from a script, in simulated time.
+//! Tests token handling against a scripted client in simulated time.
 
 use std::sync::Mutex as StdMutex;
 
@@ -8,17 +8,17 @@ use crate::testing::{client, env, json as answer, no_response, status};
 
 const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
 
-/// What the API says to a TokenRequest.
+/// A scripted response to a TokenRequest.
 #[derive(Clone, Copy)]
 enum TokenResponse {
-    /// A token of this lifetime.
+    /// A token with this lifetime in seconds.
     Granted(u64),
     Forbidden,
     Hang,
     Malformed,
 }
 
-/// An account whose n-th request is answered by the n-th word (the last one counts on), and how many were sent.
+/// Returns an account that gets the scripted responses in order (the last one repeats), and its request counter.
 fn account(clock: &Clock, responses: &'static [TokenResponse]) -> (Arc<AccountToken>, Arc<StdMutex<usize>>) {
     let sent = Arc::new(StdMutex::new(0));
     let count = Arc::clone(&sent);
@@ -51,7 +51,7 @@ async fn requests_a_token_once_and_renews_it_at_half_life() {
     env.clock.sleep(Duration::from_secs(2)).await;
     assert_eq!(token.bearer().await.expect("a token"), "Bearer t2");
     assert_eq!(*sent.lock().expect("lock"), 2);
-    assert!(!format!("{token:?}{:?}", token.bearer().await).contains("t2"), "it is never shown");
+    assert!(!format!("{token:?}{:?}", token.bearer().await).contains("t2"), "Debug hides the token");
 }
 
 #[tokio::test(start_paused = true)]
@@ -62,7 +62,7 @@ async fn uses_the_old_token_until_expiry_if_renewal_fails() {
     env.clock.sleep(Duration::from_secs(400)).await;
     assert_eq!(token.bearer().await.expect("the old one"), "Bearer t1");
     assert_eq!(token.bearer().await.expect("the old one"), "Bearer t1");
-    assert_eq!(*sent.lock().expect("lock"), 2, "a failure is not asked for again at once");
+    assert_eq!(*sent.lock().expect("lock"), 2, "a failure is not retried immediately");
     env.clock.sleep(Duration::from_secs(171)).await;
     let error = token.bearer().await.expect_err("29 s before its end").to_string();
     assert_eq!(error, "no token for service account maint/maint-probe: not allowed: maint may not");
@@ -72,8 +72,8 @@ async fn uses_the_old_token_until_expiry_if_renewal_fails() {
 async fn reports_token_failures_before_the_readyz_timeout() {
     let rows: [(&str, &'static [TokenResponse], &str); 3] = [
         ("forbidden", &[TokenResponse::Forbidden], "not allowed: maint may not"),
-        ("silence", &[TokenResponse::Hang], "no answer within 3 s"),
-        ("rubbish", &[TokenResponse::Malformed], "the answer has no status.token"),
+        ("hang", &[TokenResponse::Hang], "no response within 3s"),
+        ("malformed", &[TokenResponse::Malformed], "the response has no status.token"),
     ];
     for (row, responses, expected) in rows {
         let (env, _owner) = env();

@@ -1,4 +1,4 @@
-//! Sweeps through the real client over TLS: which connection carries what.
+//! Tests connection reuse in sweeps, with the real client over TLS.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,15 +14,14 @@ use crate::testing::{TlsListener, env};
 const NODES: usize = 150;
 const SWEEPS: usize = 2;
 
-/// What the server saw.
 #[derive(Default)]
 struct RequestCounts {
     requests: AtomicUsize,
-    /// Requests on a connection that had carried one before.
+    /// Requests that arrived on a reused connection.
     on_reused: AtomicUsize,
 }
 
-/// The head of a request; none at the end of the connection.
+/// Reads a request head. Returns `None` when the connection closes.
 async fn head(stream: &mut TlsStream<tokio::net::TcpStream>) -> Option<String> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
@@ -31,8 +30,8 @@ async fn head(stream: &mut TlsStream<tokio::net::TcpStream>) -> Option<String> {
     String::from_utf8(head).ok()
 }
 
-/// Answers one request as an API server does, the raw 404 of a kubelet without `Connection: close`. Whatever comes on the
-/// same connection then is taken and never answered: the worst case of a close that is on its way.
+/// Responds to one request like an API server, which passes on the kubelet's raw 404 without `Connection: close`. A
+/// further request on the connection gets no response, as if the close were still in transit.
 async fn serve(mut stream: TlsStream<tokio::net::TcpStream>, counts: Arc<RequestCounts>) {
     let Some(request) = head(&mut stream).await else { return };
     counts.requests.fetch_add(1, Ordering::Relaxed);
@@ -72,9 +71,14 @@ async fn probes_never_reuse_a_connection() {
         let observed = prober.sweep(&servers, &nodes, None, 0).await;
         let matrix = observed.known().expect("swept");
         let failed: Vec<&Cell> = matrix.cells.iter().filter(|cell| cell.verdict != CellVerdict::Green).collect();
-        assert!(failed.is_empty(), "sweep {sweep}: {} of {NODES} are not green, such as {:?}", failed.len(), failed[0]);
+        assert!(
+            failed.is_empty(),
+            "sweep {sweep}: {} of {NODES} paths failed, for example {:?}",
+            failed.len(),
+            failed[0]
+        );
     }
     let on_used = counts.on_reused.load(Ordering::Relaxed);
-    // One question whether the server is ready; of each cell a dial and the kubelet's health.
+    // One readiness check, plus a dial and a health check per cell.
     assert_eq!((counts.requests.load(Ordering::Relaxed), on_used), (1 + SWEEPS * NODES * 2, 0));
 }

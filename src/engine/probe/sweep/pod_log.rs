@@ -1,4 +1,4 @@
-//! Probe `pod-log` against an API server that keeps its connection for 90 s after each use.
+//! Tests the `pod-log` probe against an API server that keeps idle connections for 90s.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::tests::server;
 use super::*;
 use crate::testing::{FakeServers, Request, env, healthy, no_response, reply, status};
 
-/// The way from the API server to node `n`.
+/// The path from the API server to node `n`.
 #[derive(Default)]
 struct Path {
     cut: bool,
@@ -26,7 +26,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// Somebody else has just asked.
+    /// Starts with a connection that another client has just used.
     fn new(clock: Clock) -> Self {
         let path = Arc::new(Mutex::new(Path { used: Some(clock.instant()), ..Path::default() }));
         let (prober, shared) = (Prober::new(clock.clone()), Arc::clone(&path));
@@ -35,7 +35,10 @@ impl Fixture {
                 return healthy(request);
             }
             let (mut path, now) = (locked(&shared), clock.instant());
-            assert!(path.used.is_none_or(|used| now.duration_since(used).as_secs() > 90), "over a kept connection");
+            assert!(
+                path.used.is_none_or(|used| now.duration_since(used).as_secs() > 90),
+                "the probe reused an idle connection"
+            );
             if path.cut {
                 return status(500, "", "Get \"https://n/containerLogs\": proxy error while dialing n, code 502");
             }
@@ -49,7 +52,7 @@ impl Fixture {
         Observation::Known { value: vec![T::item(&object)], at: self.prober.clock.now() }
     }
 
-    /// Sweeps after so many seconds: the verdict, and the age of the sweep in seconds.
+    /// Waits `seconds`, then sweeps. Returns the verdict and the age of the sweep in seconds.
     async fn after(&self, seconds: u64) -> (CellVerdict, i64) {
         self.prober.clock.sleep(Duration::from_secs(seconds)).await;
         let status = json!({"containerStatuses": [{"name": "c", "state": {"running": {}}}]});
@@ -74,7 +77,7 @@ async fn waits_for_the_period_and_reports_the_age_of_cached_results() {
     locked(&fixture.path).cut = true;
     assert_eq!([fixture.after(94).await, fixture.after(1).await], [(Green, 94), (Broken, 0)]);
     locked(&fixture.path).cut = false;
-    assert_eq!(fixture.after(1).await, (Green, 0), "a failed dial leaves nothing to wait for");
+    assert_eq!(fixture.after(1).await, (Green, 0), "a failed dial leaves no idle connection");
 }
 
 #[tokio::test(start_paused = true)]

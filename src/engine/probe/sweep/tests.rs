@@ -1,4 +1,4 @@
-//! Sweeps over API servers in memory, and one over a real socket.
+//! Tests sweeps against in-memory API servers and over a real socket.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,7 +44,7 @@ fn is_for(request: &Request, node: &str) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn a_stale_connection_does_not_hide_a_broken_path() {
-    // New connections to `c` fail while its healthz still answers over an old one.
+    // New connections to `c` fail, while its healthz still responds over an existing one.
     let stale = |request: &Request| {
         let dial = request.uri().path().ends_with("maint-probe");
         if is_for(request, "c") && dial { status(500, "", CUT) } else { healthy(request) }
@@ -87,7 +87,7 @@ async fn each_fault_has_its_verdict() {
         ),
         ("refused, server ready", |_| refused(), CellVerdict::Broken, "while the API server itself is ready"),
         (
-            "sick kubelet",
+            "unhealthy kubelet",
             |request| {
                 let unhealthy =
                     || reply(500, &[("content-type", "text/plain")], "[-]syncloop failed: reason withheld\n");
@@ -97,7 +97,7 @@ async fn each_fault_has_its_verdict() {
             "syncloop failing",
         ),
         (
-            "a long answer is read in part",
+            "long response is truncated",
             |_| reply(503, &[("audit-id", "x")], "x".repeat(100_000)),
             CellVerdict::Broken,
             "...",
@@ -132,13 +132,13 @@ async fn a_hanging_path_is_broken_and_backs_off() {
     assert_eq!(cell.milliseconds, 12_000);
     assert_eq!(env.clock.instant().duration_since(started), Duration::from_secs(12), "no healthz after a hang");
 
-    // At once again: not asked, and still broken.
+    // An immediate second sweep skips the path and still reports it as broken.
     let matrix = sweep(&prober, &servers, &["b", "c"]).await;
     let cell = matrix.cell("a", "c").expect("asked");
     assert_eq!((cell.verdict, fakes.count("nodes/c/")), (CellVerdict::Broken, 1));
-    assert!(cell.detail.ends_with("; it is asked again in 15 s"), "{}", cell.detail);
+    assert!(cell.detail.ends_with("; next probe in 15s"), "{}", cell.detail);
 
-    // After the rest it is asked, hangs, and rests twice as long.
+    // After the backoff the probe hangs again, and the backoff doubles.
     env.clock.sleep(Duration::from_secs(15)).await;
     let _ = sweep(&prober, &servers, &["c"]).await;
     env.clock.sleep(Duration::from_secs(29)).await;
@@ -148,7 +148,7 @@ async fn a_hanging_path_is_broken_and_backs_off() {
     env.clock.sleep(Duration::from_secs(1)).await;
     let matrix = sweep(&prober, &servers, &["c"]).await;
     assert_eq!(verdicts(&matrix), [CellVerdict::Green]);
-    assert!(prober.paths().is_empty(), "healed: nothing is remembered");
+    assert!(prober.paths().is_empty(), "the backoff is cleared");
 }
 
 #[tokio::test(start_paused = true)]
@@ -172,7 +172,7 @@ async fn allows_one_probe_per_cell_and_releases_it_on_cancel() {
     let cell = matrix.cell("a", "c").expect("a cell");
     assert_eq!(
         (cell.verdict, cell.detail.as_str()),
-        (CellVerdict::Unknown, "not asked: an earlier probe of this pair is still in flight")
+        (CellVerdict::Unknown, "not asked: an earlier probe of this path is still in progress")
     );
     assert_eq!(fakes.count("nodes/c/"), 1);
 
@@ -208,7 +208,7 @@ async fn concurrent_sweeps_probe_a_cell_in_turn() {
     }
     assert_eq!(most.load(Ordering::Relaxed), 1, "one at a time");
     assert_eq!(fakes.count("nodes/c/proxy/maint-probe"), 3);
-    assert!(prober.paths().is_empty(), "nothing is remembered");
+    assert!(prober.paths().is_empty(), "no path state is left");
 }
 
 #[tokio::test(start_paused = true)]
@@ -217,7 +217,7 @@ async fn a_server_lost_during_the_sweep_is_reported_as_down() {
     let (env, _owner) = env();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &["b", "c"]).await;
     assert_eq!(verdicts(&matrix), [CellVerdict::ServerDown, CellVerdict::ServerDown]);
-    assert_eq!(fakes.count("/readyz"), 1, "asked once for the row");
+    assert_eq!(fakes.count("/readyz"), 1, "one readiness check per row");
 }
 
 #[tokio::test(start_paused = true)]
@@ -261,13 +261,13 @@ async fn a_hanging_row_ends_before_its_results_are_stale() {
     let last = matrix.cell("a", "n199").expect("a cell");
     assert_eq!(
         (last.verdict, last.detail.as_str()),
-        (CellVerdict::Unknown, "not asked: too many probes of this API server hang or are slow")
+        (CellVerdict::Unknown, "not asked: too many probes through this API server are hanging or slow")
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_long_row_continues_until_its_time_budget_ends() {
-    // Nodes, milliseconds for each request, green cells, seconds.
+    // Nodes, milliseconds per request, reachable cells, total seconds.
     for (count, milliseconds, green, seconds) in [(5_000, 250, 5_000, 208), (1_000, 3_500, 216, 126)] {
         let (env, _owner) = env();
         let clock = env.clock.clone();
@@ -286,7 +286,7 @@ async fn a_long_row_continues_until_its_time_budget_ends() {
     }
 }
 
-/// What a server on a real socket answers, head and body as they are, and what it was asked.
+/// Probes a loopback server that sends the given raw HTTP response. Returns the result and the raw request.
 async fn over_a_socket(response: &'static str) -> (ProbeResult, String) {
     install_crypto();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -334,5 +334,5 @@ async fn the_headers_survive_the_real_client() {
     let (response, _) =
         over_a_socket("HTTP/1.1 500 Internal Server Error\r\nAudit-Id: 1\r\nContent-Length: 40\r\n\r\nerror dial")
             .await;
-    assert!(matches!(response, ProbeResult::NoConnection { .. }), "cut in its body: {response:?}");
+    assert!(matches!(response, ProbeResult::NoConnection { .. }), "truncated body: {response:?}");
 }

@@ -1,7 +1,6 @@
-//! What a replica remembers of questions: when each node was last looked at, and the last refusal.
+//! Rate-limits kured's queries and caches the last refusal for each node.
 //!
-//! A go is never remembered. Only nodes that were seen to exist have a place here; how often unknown names may cost a
-//! look is one figure for all of them.
+//! A grant is never cached. Only nodes that are known to exist get an entry. All unknown names share one rate limit.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,46 +12,46 @@ use serde_json::{Value, json};
 
 use crate::runtime::Instant;
 
-/// Least time between two looks at the cluster for one node and one kind of sender.
+/// The minimum interval between cluster reads, per node and kind of sender.
 pub(super) const READ_INTERVAL: Duration = Duration::from_secs(2);
-/// Looks a second for names that are not known yet.
+/// The maximum number of cluster reads per second for unknown node names.
 const UNKNOWN_READS_PER_SECOND: u32 = 20;
-/// Nodes remembered; beyond it the one that asked longest ago is forgotten.
+/// Beyond this many entries, the least recently queried node is evicted.
 const MAX_NODES: usize = 10_000;
 
-/// What is remembered of all nodes.
+/// The query state of all nodes.
 #[derive(Debug, Default)]
 pub(super) struct QueryCache {
     nodes: BTreeMap<String, NodeEntry>,
-    /// Beginning of the present second of looks for unknown names, and how many there were.
+    /// The start of the current one-second window for unknown names, and the number of reads in it.
     unknown: Option<(Instant, u32)>,
 }
 
-/// What is remembered of one node.
 #[derive(Debug, Default)]
 struct NodeEntry {
-    /// Last looks: for kured's own addresses, and for all others, so that nobody else can use up kured's.
+    /// The last read for kured's addresses and for all others. They are separate so that other clients cannot use up
+    /// kured's rate limit.
     last_read: [Option<Instant>; 2],
     refusal: Option<QueryDecision>,
-    /// Addresses of kured on the node, as last seen.
+    /// The last known addresses of kured on the node.
     addresses: Vec<String>,
-    /// When it was last asked, what was answered, where from.
+    /// The time, response and source of the last query.
     last_query: Option<(Timestamp, String, Option<QueryOrigin>)>,
-    /// A note of a question is on its way.
+    /// Whether a query is being recorded.
     writing: bool,
 }
 
-/// What to do with a question.
+/// How to handle a query.
 #[derive(Debug, PartialEq)]
 pub(super) enum Admission {
-    /// Look at the cluster.
+    /// Read the cluster.
     Read,
-    /// Answer this.
+    /// Send this refusal without reading the cluster.
     Cached(QueryDecision),
 }
 
 impl QueryCache {
-    /// Decides about a question that came in now.
+    /// Applies the rate limits to a query that arrived at `now`.
     pub fn admit(&mut self, node: &str, address: Option<&str>, now: Instant) -> Admission {
         let Some(entry) = self.nodes.get_mut(node) else {
             let used = match self.unknown {
@@ -60,7 +59,7 @@ impl QueryCache {
                 _ => (now, 1),
             };
             if used.1 > UNKNOWN_READS_PER_SECOND {
-                return Admission::Cached(QueryDecision::deny(format!("too many questions at once to look at {node}")));
+                return Admission::Cached(QueryDecision::deny(format!("too many concurrent queries to check {node}")));
             }
             self.unknown = Some(used);
             return Admission::Read;
@@ -71,11 +70,11 @@ impl QueryCache {
             *last_read = Some(now);
             return Admission::Read;
         }
-        let again = || QueryDecision::deny(format!("{node} was asked for a moment ago; only a fresh look can say go"));
+        let again = || QueryDecision::deny(format!("{node} was just queried; a grant requires a fresh check"));
         Admission::Cached(entry.refusal.clone().unwrap_or_else(again))
     }
 
-    /// Keeps what came of a look, `existing` being whether the node exists, as far as that is known.
+    /// Stores the result of a cluster read. `existing` is whether the node exists, if known.
     pub fn store(
         &mut self,
         node: &str,
@@ -104,19 +103,20 @@ impl QueryCache {
         entry.last_query = Some((at, answer.message(), source));
     }
 
-    /// Marks that a note of the node's question is being written; false where one is already.
+    /// Marks that the node's query is being recorded. Returns false if the node is unknown or a write is already in
+    /// progress.
     pub fn start_write(&mut self, node: &str) -> bool {
         self.nodes.get_mut(node).is_some_and(|entry| !std::mem::replace(&mut entry.writing, true))
     }
 
-    /// The note is written or given up.
+    /// Marks the write as finished or abandoned.
     pub fn end_write(&mut self, node: &str) {
         if let Some(entry) = self.nodes.get_mut(node) {
             entry.writing = false;
         }
     }
 
-    /// Keeps where kured is on the node, and where the last question came from.
+    /// Stores kured's addresses on the node and the source of the last query.
     pub fn set_source(&mut self, node: &str, addresses: Vec<String>, source: QueryOrigin) {
         if let Some(entry) = self.nodes.get_mut(node) {
             entry.addresses = addresses;
@@ -126,7 +126,7 @@ impl QueryCache {
         }
     }
 
-    /// What each node was answered last, by name, for people.
+    /// The last response for each node, sorted by name, for `/status`.
     pub fn status(&self) -> Value {
         let status = self.nodes.iter().filter_map(|(node, entry)| {
             let (at, answer, source) = entry.last_query.as_ref()?;
@@ -165,9 +165,11 @@ mod tests {
         assert_eq!(cache.admit("worker2", KURED, after(1_999)), Admission::Cached(no.clone()));
         assert_eq!(cache.admit("worker2", KURED, after(2_000)), Admission::Read);
         cache.store("worker2", &QueryDecision::Allow, Some(true), (at, after(2_000)));
-        let Admission::Cached(answer) = cache.admit("worker2", KURED, after(2_300)) else { panic!("no look yet") };
+        let Admission::Cached(answer) = cache.admit("worker2", KURED, after(2_300)) else {
+            panic!("expected a cached response")
+        };
         assert!(matches!(answer, QueryDecision::Deny(_)), "{answer:?}");
-        // What could not be read keeps the node known.
+        // A failed read keeps the node's entry.
         cache.store("worker2", &no, None, (at, after(2_000)));
         assert_eq!(cache.admit("worker2", KURED, after(2_300)), Admission::Cached(no));
     }

@@ -1,4 +1,4 @@
-//! What an answer needs of the cluster: fresh reads of one node's matters, and two writes that need no lease.
+//! Cluster access for responding to kured: uncached reads about one node, and two writes that need no lease.
 
 use std::future::Future;
 
@@ -15,45 +15,45 @@ use crate::ports::{PageRequest, ReadError, Reader};
 use crate::request::Requests;
 use crate::runtime::Clock;
 
-/// Objects a page, and pages read at most: 10,000 DaemonSets, or records of one node.
+/// The page size and the maximum number of pages. This allows 10,000 DaemonSets, or Maintenances of one node.
 const PAGE: (u32, usize) = (500, 20);
 
-/// What was read for one question.
+/// The cluster state that was read for one query.
 #[derive(Debug, Clone)]
 pub struct QuerySnapshot {
-    /// The node (or none of that name), the DaemonSets, maint's ConfigMap of control.
+    /// The node (if it exists), the DaemonSets and maint's control ConfigMap.
     pub facts: Facts,
-    /// All records of the node.
+    /// All Maintenances of the node.
     pub records: NodeRecords,
 }
 
-/// All records of a node, or why they are not known. One that cannot be understood makes all of them unknown: it may be
-/// the one that counts.
+/// All Maintenances of a node, or why they are unknown. A single malformed one is an error, because it may be the one
+/// that matters.
 pub type NodeRecords = Result<Vec<Record>, String>;
 
-/// Reads, and the two writes.
+/// The reads and writes that handling kured's queries needs.
 pub trait QueryPort: Send + Sync + 'static {
-    /// The most recent state of what concerns a node, never a cache's.
+    /// Reads the most recent state that concerns a node, never from a cache.
     fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
 
     /// The pods of a node.
     fn pods(&self, node: &str) -> impl Future<Output = Listed<Pod>> + Send;
 
-    /// Creates a pending record. False: one of that name exists.
+    /// Creates a pending Maintenance. Returns false if the name is taken.
     ///
     /// # Errors
     /// See [`WriteError`].
     fn create_pending(&self, record: &Record) -> impl Future<Output = Result<bool, WriteError>> + Send;
 
-    /// Writes into a record that kured asked.
+    /// Records kured's query in a Maintenance.
     ///
     /// # Errors
     /// See [`WriteError`].
     fn record_query(&self, record: &Record, query: &LastQuery) -> impl Future<Output = Result<(), WriteError>> + Send;
 }
 
-/// Through a reader of lists and the port of requests. Only lists: the service has no right to `get` nodes, and a list
-/// by name costs the API server one read too.
+/// Implements [`QueryPort`] with a [`Reader`] and [`Requests`]. It only lists, because the service has no permission to
+/// `get` nodes. A list by name costs the API server a single read.
 pub struct ApiQueryPort<R, C = KubeCalls> {
     reader: R,
     requests: Requests<C>,
@@ -62,7 +62,7 @@ pub struct ApiQueryPort<R, C = KubeCalls> {
 }
 
 impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
-    /// A port for maint's namespace.
+    /// Creates a port for maint's namespace.
     #[must_use]
     pub const fn new(reader: R, requests: Requests<C>, clock: Clock, namespace: String) -> Self {
         Self { reader, requests, clock, namespace }
@@ -85,7 +85,7 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
         }
     }
 
-    /// The objects of all pages.
+    /// Reads all pages of a list.
     async fn items<S: Source>(
         &self,
         spec: &SourceSpec,
@@ -105,21 +105,21 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
                 next => token = next,
             }
         }
-        Err(ReadError::Server(format!("the list of {} does not end", spec.resource)))
+        Err(ReadError::Server(format!("the list of {} has too many pages", spec.resource)))
     }
 
     async fn records(&self, node: &str) -> NodeRecords {
         let selector = format!("spec.nodeName={node}");
         let items = self.items::<FullRecord>(&FullRecord::SPEC, None, Some(&selector)).await;
-        let items = items.map_err(|error| format!("the records could not be read: {error}"))?;
+        let items = items.map_err(|error| format!("cannot read Maintenances: {error}"))?;
         let mut found = items.into_iter().map(record).collect::<Result<Vec<Record>, String>>()?;
-        // A server that passes the selector over must not show us others' records as this node's.
+        // Filter again in case the server ignores the field selector.
         found.retain(|record| record.spec.node_name == node);
         Ok(found)
     }
 }
 
-/// A record with all that it says, not only what gates read.
+/// A complete Maintenance, not only the fields that gates read.
 #[derive(Debug, Clone)]
 struct FullRecord(Box<Record>);
 
@@ -134,7 +134,7 @@ impl Source for FullRecord {
 fn record(item: Item<FullRecord>) -> Result<Record, String> {
     match item {
         Item::Good(FullRecord(record)) => Ok(*record),
-        Item::Malformed(malformed) => Err(format!("a record cannot be understood: {malformed}")),
+        Item::Malformed(malformed) => Err(format!("cannot parse a Maintenance: {malformed}")),
     }
 }
 

@@ -1,7 +1,7 @@
-//! Prometheus' query API as far as kured uses it: one query, by POST with a form, or by GET.
+//! The part of Prometheus' query API that kured uses: one query, sent as a POST form or a GET.
 //!
-//! Measured: kured sends a POST and, where that is answered 405, the same as a GET; whatever is not one of three bodies
-//! is noise in its log. So no question is answered 404 or 405, and trouble is said in words.
+//! kured sends a POST and retries with a GET after a 405. It logs any unexpected response body as noise. The route
+//! therefore never returns 404 or 405, and reports errors as readable messages.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,14 +17,14 @@ use maint_core::kured::response::{QueryDecision, Reply};
 
 use super::{Fetch, PATH, QueryHandler, QueryPort};
 
-/// Largest form that is read, in bytes; kured's has 36.
+/// The maximum form size in bytes. kured's form has 36.
 const BODY_LIMIT: usize = 4096;
-/// How long a form may take to arrive. With the budget of an answer it stays within a second.
+/// The timeout for reading the form. Together with the response budget it stays under a second.
 const BODY_TIMEOUT: Duration = Duration::from_millis(150);
-/// The one query.
+/// The only supported query.
 const QUERY: &str = "ALERTS";
 
-/// Address of the other end of a connection.
+/// The remote address of a connection.
 #[derive(Debug, Clone, Copy)]
 pub struct Peer(pub SocketAddr);
 
@@ -44,17 +44,17 @@ async fn handle_query<P: QueryPort, F: Fetch>(
     let reject = |why: &str| response(&QueryDecision::error(why).reply(true, clock.now()));
     let form = match clock.timeout(BODY_TIMEOUT, to_bytes(body, BODY_LIMIT)).await {
         Ok(Ok(form)) => form,
-        Ok(Err(_)) => return reject("the question is longer than 4 KiB or was cut off"),
-        Err(_) => return reject("the question did not arrive in time"),
+        Ok(Err(_)) => return reject("the request body is larger than 4 KiB or truncated"),
+        Err(_) => return reject("the request body did not arrive in time"),
     };
     let form = String::from_utf8_lossy(&form);
     if !is_alerts_query([query.as_deref().unwrap_or_default(), &form]) {
-        return reject("only the query ALERTS is answered here");
+        return reject("only the query ALERTS is supported");
     }
     response(&handler.respond(&node, peer.map(|peer| peer.0.0.ip())).await)
 }
 
-/// Exactly one `query`, in the URL or in the form, and the one that is answered.
+/// Whether the URL and the form together contain exactly one `query`, and it is `ALERTS`.
 fn is_alerts_query(parts: [&str; 2]) -> bool {
     let pairs = parts.iter().flat_map(|part| part.split('&'));
     let mut queries = pairs.filter_map(|pair| pair.strip_prefix("query="));
@@ -77,7 +77,7 @@ mod tests {
             ("as kured sends it", ["", "query=ALERTS&time=1796026226.5580864"], true),
             ("as a GET", ["query=ALERTS&time=1796026226.558", ""], true),
             ("another", ["", "query=up"], false),
-            ("more than it", ["", "query=ALERTS%7Ba%3D1%7D"], false),
+            ("with a label filter", ["", "query=ALERTS%7Ba%3D1%7D"], false),
             ("two", ["query=ALERTS", "query=up"], false),
             ("none", ["time=1", ""], false),
             ("nothing", ["", ""], false),

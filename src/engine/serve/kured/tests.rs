@@ -1,4 +1,4 @@
-//! Answers over a world that is a function, in virtual time; and over real connections.
+//! Fixtures for testing the query handler against a fake cluster, in simulated time and over real connections.
 
 mod connections;
 mod responses;
@@ -20,11 +20,11 @@ use super::*;
 use crate::execute::WriteError;
 use crate::runtime::{Clock, TaskOwner};
 
-/// kured's address on `worker2`, and somebody else's.
+/// kured's address on `worker2`, and the address of another client.
 const KURED: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 42, 1, 7)));
 const OTHER: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 42, 9, 9)));
 
-/// What the cluster is like.
+/// The state of the fake cluster.
 #[derive(Clone)]
 struct World {
     node: Value,
@@ -33,11 +33,11 @@ struct World {
     pods: Vec<Value>,
     /// How long each read takes.
     delay: Duration,
-    /// How each write ends.
+    /// Whether writes fail with a conflict.
     conflict: bool,
 }
 
-/// The port over it, and what was asked of it.
+/// A port to the fake cluster that records reads and writes.
 struct Fake {
     world: Mutex<World>,
     clock: Clock,
@@ -106,7 +106,7 @@ impl QueryPort for Arc<Fake> {
     }
 }
 
-/// Answers to URLs; one without an answer hangs.
+/// Scripted HTTP responses by URL. A request to any other URL hangs.
 #[derive(Default)]
 struct FakeHttp {
     responses: Mutex<Vec<(String, Result<(u16, String), String>)>>,
@@ -124,7 +124,7 @@ impl Fetch for Arc<FakeHttp> {
     }
 }
 
-/// A world in which `worker2` may reboot, and everything around it.
+/// A query handler and a fake cluster in which `worker2` may reboot.
 struct Fixture {
     handler: Arc<QueryHandler<Arc<Fake>, Arc<FakeHttp>>>,
     fake: Arc<Fake>,
@@ -150,7 +150,7 @@ impl Fixture {
         Self { handler, fake, pages, env, owner }
     }
 
-    /// In virtual time.
+    /// Creates a fixture in simulated time.
     fn simulated() -> Self {
         Self::new(crate::testing::env(), |_| {})
     }
@@ -159,7 +159,7 @@ impl Fixture {
         change(&mut self.fake.world.lock().expect("lock"));
     }
 
-    /// Asks, and lets what is written beside the answer come to its end.
+    /// Sends a query and waits for its background writes.
     async fn query(&self, from: Option<IpAddr>) -> String {
         let reply = self.handler.respond("worker2", from).await;
         while self.env.tasks.count() > 0 {
@@ -168,13 +168,13 @@ impl Fixture {
         verdict(&reply)
     }
 
-    /// As time after which the next question costs a look.
+    /// Waits until the rate limit allows the next cluster read.
     async fn wait_for_rate_limit(&self) {
         self.env.clock.sleep(cache::READ_INTERVAL).await;
     }
 }
 
-/// What kured makes of it: `go`, or the text.
+/// The response as kured interprets it: `go`, or the reason for the refusal.
 fn verdict(reply: &Reply) -> String {
     let body: Value = serde_json::from_str(&reply.body).expect("JSON");
     if reply.status == 422 {

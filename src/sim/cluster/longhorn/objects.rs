@@ -1,4 +1,4 @@
-//! Between Longhorn's model and the store: what it sees of nodes and pods, and the objects that show it.
+//! Maps nodes and pods to the Longhorn model, and the model to API objects.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ pub(in crate::cluster) fn claim_of(pod: &Value) -> Option<&str> {
     pod.at("/spec/volumes/0/persistentVolumeClaim/claimName")?.as_str()
 }
 
-/// One look of longhorn-manager. Only what differs from the last look is written.
+/// One reconcile of longhorn-manager. Writes only what changed since the previous one.
 pub(in crate::cluster) fn reconcile(state: &mut State, store: &Store, now: Timestamp) -> Vec<Write> {
     let members = members(state, store);
     let Some(longhorn) = &mut state.longhorn else { return Vec::new() };
     let claims = store.all("", "pods").filter_map(|pod| Some((claim_of(pod)?, pod.at("/spec/nodeName")?.as_str()?)));
     longhorn.advance(members, &claims.collect(), now);
     let mut writes = vec![Write::Later(state.settings.operator_period, ClusterEvent::Longhorn)];
-    // An instance manager that was evicted comes back with the uncordon only.
+    // An evicted instance manager returns only after the uncordon.
     let lacking =
         longhorn.members.iter().filter(|(_, one)| one.manager == Manager::Missing && one.ready && !one.cordoned);
     writes.extend(lacking.map(|(node, _)| Write::Create(manager_pod(node))));
@@ -94,7 +94,7 @@ fn settings(longhorn: &Longhorn) -> [Value; 2] {
     )
 }
 
-/// All that the objects of one node show.
+/// The state that one node's objects expose.
 #[derive(PartialEq, Eq)]
 struct Host {
     member: Member,
@@ -136,7 +136,7 @@ fn stamp(at: Option<Timestamp>) -> Value {
     json!(at.map(object::seconds).unwrap_or_default())
 }
 
-/// The volume, its engine and its replicas: those of a healthy one, changed where it is not.
+/// The Volume, Engine and Replica objects: the healthy fixture, adjusted to match the model.
 fn of_volume(name: &str, model: &Volume, robustness: &str, now: Timestamp) -> Vec<Value> {
     let nodes: Vec<&str> = model.replicas.keys().map(String::as_str).collect();
     let mut all = fixture::volume(name, &nodes, now);
@@ -182,7 +182,7 @@ fn of_volume(name: &str, model: &Volume, robustness: &str, now: Timestamp) -> Ve
     all
 }
 
-/// Longhorn's own attachment, and that of Kubernetes.
+/// The Longhorn and Kubernetes VolumeAttachments of a volume.
 fn attachments(name: &str, volume: &Volume) -> [Write; 2] {
     let csi = format!("csi-{name}");
     let mut own = fixture::longhorn_attachment(name, volume.engine().unwrap_or_default());

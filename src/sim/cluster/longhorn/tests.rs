@@ -1,4 +1,4 @@
-//! The rules of Longhorn's model, one by one.
+//! Tests of the Longhorn model.
 
 use super::*;
 
@@ -6,7 +6,7 @@ const HEALTHY: Member = Member { ready: true, cordoned: false, manager: Manager:
 const CORDONED: Member = Member { cordoned: true, ..HEALTHY };
 const DOWN: Member = Member { ready: false, cordoned: false, manager: Manager::Down };
 
-/// One volume on three nodes, of which n1 is maintained.
+/// One volume on three nodes, with n1 under maintenance.
 struct Bench {
     longhorn: Longhorn,
     now: Timestamp,
@@ -23,7 +23,7 @@ impl Bench {
         bench
     }
 
-    /// A look a second; answers the robustness after the last.
+    /// Reconciles once per second and returns the final robustness.
     fn pass(&mut self, seconds: u32, n1: Member) -> &'static str {
         for _ in 0..seconds {
             self.now += SignedDuration::from_secs(1);

@@ -1,4 +1,4 @@
-//! One volume: where it is attached, and how its copies fail, wait and are rebuilt.
+//! A Longhorn volume: its attachment, and how its replicas fail and are rebuilt.
 
 use std::collections::BTreeMap;
 
@@ -15,30 +15,30 @@ pub(super) enum Attachment {
     Detaching(String),
 }
 
-/// One copy.
+/// The state of a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Replica {
-    /// Since then.
+    /// Healthy since this time.
     Healthy(Timestamp),
-    /// At that time; with since when it had been healthy, unless it failed in its rebuild.
+    /// The failure time, and since when it had been healthy (`None` if it failed while rebuilding).
     Failed(Timestamp, Option<Timestamp>),
-    /// So many percent are done.
+    /// The progress in percent.
     Rebuilding(u8),
 }
 
-/// A volume with at most one copy a node.
+/// A volume with at most one replica per node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
     pub(super) desired_replicas: usize,
     pub(super) attachment: Attachment,
     pub(super) replicas: BTreeMap<String, Replica>,
     pub(super) degraded_at: Option<Timestamp>,
-    /// A new copy is due, and no node takes it.
+    /// A new replica is needed, but no node accepts it.
     pub(super) unschedulable: bool,
 }
 
 impl Volume {
-    /// A detached volume with a healthy copy on each of these nodes.
+    /// A detached volume with a healthy replica on each of these nodes.
     #[must_use]
     pub fn on(nodes: &[&str], now: Timestamp) -> Self {
         let replicas = nodes.iter().map(|node| ((*node).to_owned(), Replica::Healthy(now))).collect();
@@ -51,7 +51,7 @@ impl Volume {
         }
     }
 
-    /// Whether it has all the healthy copies that it shall have.
+    /// Whether it has the desired number of healthy replicas.
     #[must_use]
     pub fn is_fully_replicated(&self) -> bool {
         self.healthy().count() >= self.desired_replicas
@@ -63,7 +63,7 @@ impl Volume {
         self.engine().filter(|_| matches!(self.attachment, Attachment::Attached(_)))
     }
 
-    /// The copies on the nodes that are meant fail; whether there was one.
+    /// Fails the replicas on the selected nodes. Returns whether any replica changed.
     pub fn fail(&mut self, selected: impl Fn(&str) -> bool, now: Timestamp) -> bool {
         let (was_replicated, mut failed) = (self.is_fully_replicated(), false);
         for (_, replica) in self.replicas.iter_mut().filter(|(node, _)| selected(node)) {
@@ -92,7 +92,7 @@ impl Volume {
         self.replicas.contains_key(node)
     }
 
-    /// Healthy copies on nodes that stay.
+    /// The number of healthy replicas on ready, uncordoned nodes.
     pub(super) fn safe_replicas(&self, members: &Members) -> usize {
         self.healthy().filter(|node| accepts_replicas(members, node)).count()
     }
@@ -116,7 +116,7 @@ impl Volume {
         self.healthy().next().is_none()
     }
 
-    /// One step towards being whole and attached to the node of its pod.
+    /// Takes one step toward being fully replicated and attached to its pod's node.
     pub(super) fn advance(&mut self, claim: Option<&str>, members: &Members, settings: Settings, now: Timestamp) {
         match self.attachment.clone() {
             Attachment::Detached if self.is_faulted() => self.salvage(members),
@@ -145,7 +145,7 @@ impl Volume {
         }
     }
 
-    /// `auto-salvage`: the copy that failed last has the data, once its node is back.
+    /// `auto-salvage`: restores the replica that failed last, once its node is back.
     fn salvage(&mut self, members: &Members) {
         let had_data = self.replicas.iter().filter_map(|(node, replica)| match replica {
             Replica::Failed(at, Some(since)) => Some((*at, is_running(members, node), node.clone(), *since)),
@@ -156,7 +156,8 @@ impl Volume {
         }
     }
 
-    /// One copy at a time: a failed one is used again as soon as its node takes it, a new one is made after the wait.
+    /// Rebuilds one replica at a time. A failed replica is reused as soon as its node accepts it; a new one is created
+    /// after the replenishment wait.
     fn rebuild(&mut self, members: &Members, settings: Settings, now: Timestamp) {
         self.unschedulable = false;
         for replica in self.replicas.values_mut() {

@@ -1,8 +1,8 @@
-//! One kured per node of the simulated cluster: its requests reach the API server in memory as client `kured-NODE`,
-//! its question reaches a port, its reboot command reboots the node.
+//! Runs one fake kured per simulated node. It calls the in-memory API server as client `kured-NODE`, sends its query to
+//! a port, and reboots its node.
 //!
-//! A process dies with its node and begins again one second after the return; one that exits, or is killed, begins
-//! again after five seconds, as under a kubelet.
+//! A process stops with its node and restarts one second after the node returns. A process that exits or is killed
+//! restarts after five seconds, as it would under a kubelet.
 
 use std::collections::BTreeMap;
 use std::future::{Future, pending, poll_fn};
@@ -28,29 +28,29 @@ use crate::fakes::kured::{Effect, Event, Fractions, Kured};
 use crate::random::{FNV_OFFSET, Random, fnv1a};
 use crate::trace::Step;
 
-/// From a reboot command to the node's end.
+/// The time from the reboot command until the node is down.
 const SHUTDOWN_DELAY: Duration = Duration::from_secs(1);
-/// From the node's return to the first process.
+/// The time from the node's return until kured starts.
 const START_DELAY: Duration = Duration::from_secs(1);
-/// From a process' end to the next one.
+/// The time from a process exit until the restart.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
-/// The client pings a connection that is silent for 30 s and gives it up 15 s later (client-go's defaults for HTTP/2).
+/// client-go pings an HTTP/2 connection after 30 seconds of silence and closes it 15 seconds later.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(45);
-/// How long Go tries to resolve a name with a server that does not answer: two attempts of five seconds.
+/// Go's DNS timeout when the server does not respond: two attempts of five seconds.
 const DNS_TIMEOUT: Duration = Duration::from_secs(10);
-/// Go's limit of a dial.
+/// Go's dial timeout.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Between two looks of the metric.
+/// The interval between updates of the metric.
 const METRIC_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Where the question goes.
+/// The endpoint that receives kured's query.
 pub trait QueryEndpoint: Send + Sync + 'static {
-    /// What `--prometheus-url` answers to a node. [`Answer::Hang`] never comes back; the time that other failures
-    /// take is the shell's.
+    /// The response of `--prometheus-url` for a node. The driver waits forever on [`QueryResponse::Hang`] and adds the
+    /// delay of other failures.
     fn query(&self, node: &str) -> impl Future<Output = QueryResponse> + Send;
 }
 
-/// What is known of a node beside the cluster's objects.
+/// Node state that is not stored in cluster objects.
 #[derive(Debug, Default)]
 struct Host {
     required: bool,
@@ -62,7 +62,7 @@ struct Host {
     reboot: Arc<Notify>,
 }
 
-/// The kureds of a cluster.
+/// The fake kured processes of a cluster.
 pub struct Kureds<Q> {
     cluster: Arc<Cluster>,
     world: SharedWorld,
@@ -73,8 +73,8 @@ pub struct Kureds<Q> {
 }
 
 impl<Q: QueryEndpoint> Kureds<Q> {
-    /// Kureds with the same flags on these nodes; [`Self::run`] lets them live. `{node}` in the URL of the settings
-    /// stands for the node's name, as `$(KURED_NODE_ID)` does in a manifest.
+    /// Creates a kured with the same flags for each node. [`Self::run`] starts them. `{node}` in the configured URL
+    /// expands to the node name, like `$(KURED_NODE_ID)` in a manifest.
     pub fn new(
         cluster: Arc<Cluster>,
         world: SharedWorld,
@@ -97,27 +97,27 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         self.host(node, |host| host.required = required);
     }
 
-    /// Whether a node's sentinel is there.
+    /// Whether a node's sentinel exists.
     pub fn is_required(&self, node: &str) -> bool {
         self.host(node, |host| host.required)
     }
 
-    /// Lets a node's reboot command fail from now on, or succeed.
+    /// Sets whether a node's reboot command fails.
     pub fn break_reboot(&self, node: &str, fails: bool) {
         self.host(node, |host| host.reboot_fails = fails);
     }
 
-    /// Kills a node's process; another one begins after five seconds.
+    /// Kills a node's process. It restarts after five seconds.
     pub fn kill(&self, node: &str) {
         self.host(node, |host| host.kill.notify_one());
     }
 
-    /// How many processes a node has had.
+    /// How many times kured has started on a node.
     pub fn start_count(&self, node: &str) -> u64 {
         self.host(node, |host| host.starts)
     }
 
-    /// `kured_reboot_required` of a node; none while no process serves it.
+    /// A node's `kured_reboot_required` metric, or `None` while no process is running.
     pub fn metric(&self, node: &str) -> Option<bool> {
         self.host(node, |host| host.metric)
     }
@@ -136,7 +136,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         self.cluster.clock().now()
     }
 
-    /// Lets all of them live, for ever. They are polled in the order of their names.
+    /// Runs all processes forever, polling them in node name order.
     pub async fn run(self: Arc<Self>) {
         let mut all: Pending<()> = Vec::new();
         for node in self.nodes() {
@@ -152,7 +152,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         next(&mut all).await;
     }
 
-    /// The node's part of a reboot, which outlives the process that asked for it.
+    /// Performs the node's reboots, which outlive the process that requested them.
     async fn perform_reboots(&self, node: &str) {
         let requested = self.host(node, |host| Arc::clone(&host.reboot));
         loop {
@@ -165,7 +165,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         }
     }
 
-    /// The sentinel's folder does not outlive a boot, whoever asked for it.
+    /// Every reboot clears the sentinel's directory, regardless of its cause.
     async fn clear_sentinel_on_boot(&self, node: &str) {
         loop {
             self.wait_for_power(node, false).await;
@@ -204,7 +204,8 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         }
     }
 
-    /// What the kubelet reports of a container that ended, or began again. A reboot is the world's to report.
+    /// Updates the pod status as the kubelet would when the container exits or restarts. The world reports reboots
+    /// itself.
     fn report_container_status(&self, node: &str, runs: bool) {
         let now = self.now();
         let mut inner = self.cluster.lock();
@@ -252,7 +253,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         }
     }
 
-    /// One process, until it exits.
+    /// Runs one process until it exits.
     async fn run_process(&self, node: &str, life: u64) {
         let seed = fnv1a(fnv1a(FNV_OFFSET, node.as_bytes()), &(self.seed ^ (life << 32)).to_be_bytes());
         let mut random = Random::new(seed);
@@ -278,8 +279,8 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         }
     }
 
-    /// The API server of the node, or the next one that is there: a Service leads a new process to any of them, and
-    /// k3s each server's to its own.
+    /// The node's own API server, or the next reachable one. A Service routes a new process to any API server, but on a
+    /// k3s server it uses the local one.
     fn server(&self, node: &str) -> usize {
         let inner = self.cluster.lock();
         let count = inner.servers.len().max(1);
@@ -361,7 +362,8 @@ fn is_refused(error: &(dyn std::error::Error + 'static)) -> bool {
 
 type Pending<'a, T> = Vec<Pin<Box<dyn Future<Output = T> + Send + 'a>>>;
 
-/// The first of them that is ready, in their order: a seed is one order. There are never more than a drain's pods.
+/// Returns the first ready result in list order, which keeps runs deterministic. The list is bounded by the number of
+/// pods in a drain.
 async fn next<T>(futures: &mut Pending<'_, T>) -> T {
     let mut first = pin!(poll_fn(|context| {
         for index in 0..futures.len() {

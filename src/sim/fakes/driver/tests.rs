@@ -1,4 +1,4 @@
-//! kured on the simulated cluster: who it is there, how it dies and comes back, and that a seed is one night.
+//! Tests of kured in the simulated cluster: its identity, exits and restarts, and determinism.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -17,7 +17,7 @@ use crate::fakes::kured::response::QueryResponse;
 use crate::fakes::kured::settings::Settings;
 use crate::faults::Fault;
 
-/// Answers by node; everybody else hears no.
+/// Responses by node. All other nodes are blocked.
 #[derive(Clone, Default)]
 struct Gate(Arc<Mutex<BTreeMap<String, QueryResponse>>>);
 
@@ -69,7 +69,7 @@ impl Fixture {
         Self { cluster, world, kureds, gate }
     }
 
-    /// Lets everything live while a script runs.
+    /// Runs the cluster and kured until the script ends.
     async fn run(&self, script: impl Future<Output = ()>) {
         tokio::select! {
             biased;
@@ -100,14 +100,14 @@ impl Fixture {
             }
             sleep(Duration::from_millis(100)).await;
         }
-        panic!("{what} did not come within {seconds} s; n2 says {:#?}", self.kureds.log("n2"));
+        panic!("timed out after {seconds}s waiting for {what}; log of n2: {:#?}", self.kureds.log("n2"));
     }
 
     fn has_logged(&self, node: &str, text: &str) -> bool {
         self.kureds.log(node).iter().any(|line| line.contains(text))
     }
 
-    /// Boot IDs that a node has had.
+    /// The number of boot IDs that a node has had.
     fn boots(&self, node: &str) -> usize {
         let inner = self.cluster.lock();
         let mut ids: Vec<String> = inner
@@ -124,15 +124,15 @@ impl Fixture {
     }
 }
 
-/// Blocked until `n2` hears go once; then the whole course of its reboot.
+/// Waits until all nodes are blocked, grants `n2` once, and follows its reboot to the end.
 async fn reboot_one_node(sim: &Fixture) {
     sim.until("no", 130, || NODES.iter().all(|node| sim.has_logged(node, "Reboot blocked"))).await;
     sim.gate.set("n2", QueryResponse::allow());
     sim.until("the lock", 21, || sim.lock().is_some()).await;
     sim.gate.set("n2", QueryResponse::block("maint: not again"));
     sim.until("the cordon", 5, || sim.is_cordoned("n2")).await;
-    sim.until("the end of the node", 70, || sim.world.lock().expect("no poison").is_down("n2")).await;
-    sim.until("the second life", 90, || sim.kureds.start_count("n2") == 2).await;
+    sim.until("the shutdown", 70, || sim.world.lock().expect("no poison").is_down("n2")).await;
+    sim.until("the restart", 90, || sim.kureds.start_count("n2") == 2).await;
     sim.until("the release", 91, || sim.lock().is_none()).await;
 }
 
@@ -154,7 +154,7 @@ async fn only_the_granted_node_reboots() {
     };
     assert_eq!((writes("kured-n1"), writes("kured-n3")), (1, 1), "their annotations");
     assert!(writes("kured-n2") > 5);
-    // Who cordoned is told by the field manager.
+    // The field manager shows who cordoned the node.
     let cordon = inner.trace.steps().iter().find(|step| {
         step.client == "kured-n2" && step.body.as_deref().is_some_and(|body| body["spec"]["unschedulable"] == true)
     });
@@ -185,7 +185,7 @@ async fn hanging_response_freezes_the_process_until_it_is_killed() {
 #[tokio::test(start_paused = true)]
 async fn process_killed_after_locking_releases_without_a_reboot() {
     let sim = Fixture::new(3);
-    // Its first write are the annotations, the second one is the lock.
+    // The first write sets the annotations, and the second takes the lock.
     sim.cluster.lock().faults.on_write("kured-n2", 2, Fault::StopUnanswered);
     sim.run(async {
         sim.until("no", 130, || sim.has_logged("n2", "Reboot blocked")).await;

@@ -1,16 +1,16 @@
-//! kured's requests to the API server, as the process sends them (measured), and what comes back.
+//! kured's requests to the API server, as measured on the real process, and their results.
 
 use serde_json::{Value, json};
 
 use super::settings::Settings;
 use super::ticker::Group;
 
-/// kured's user agent; up to the slash it is the field manager.
+/// kured's user agent. The part before the slash is the field manager.
 pub const USER_AGENT: &str = "kured/v0.0.0 (linux/amd64) kubernetes/$Format";
 
-/// Annotation with the time since which a node is to be rebooted; gone after the reboot.
+/// The annotation that records since when a node needs a reboot. Removed after the reboot.
 pub const IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
-/// Annotation with the time of the latest such wish; it stays.
+/// The annotation that records when a node last needed a reboot. Never removed.
 pub const MOST_RECENT: &str = "weave.works/kured-most-recent-reboot-needed";
 
 /// A request to the API server.
@@ -20,34 +20,34 @@ pub struct Call {
     pub method: &'static str,
     /// Path without query.
     pub path: String,
-    /// Query, encoded; may be empty.
+    /// The encoded query string, which may be empty.
     pub query: String,
     /// Content type of the body.
     pub content_type: &'static str,
     /// Body.
     pub body: Option<Value>,
-    /// The limiter that it went through.
+    /// The API group whose rate limiter applies.
     pub group: Group,
 }
 
-/// What came back.
+/// The result of a request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Reply {
-    /// An answer.
+    /// An HTTP response.
     Response {
-        /// HTTP code.
+        /// The HTTP status code.
         code: u16,
-        /// Body; null where it was no JSON.
+        /// The body, or null if it is not JSON.
         body: Value,
     },
-    /// No answer; the text is the end of what Go says, as `dial tcp 10.0.0.1:6443: connect: connection refused`.
+    /// No response. The text is the end of Go's error, such as `dial tcp 10.0.0.1:6443: connect: connection refused`.
     Failed(String),
 }
 
-/// A request that did not do what it was sent for.
+/// A failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// HTTP code; 0 without an answer.
+    /// The HTTP status code, or 0 if there was no response.
     pub code: u16,
     /// `reason` of the Status.
     pub reason: String,
@@ -56,7 +56,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// Whether somebody else wrote in between.
+    /// Whether the request conflicted with another write.
     #[must_use]
     pub fn is_conflict(&self) -> bool {
         self.code == 409 && self.reason == "Conflict"
@@ -64,10 +64,10 @@ impl Failure {
 }
 
 impl Reply {
-    /// The object, or why there is none.
+    /// Returns the object in the response.
     ///
     /// # Errors
-    /// Any code but 2xx, and no answer at all.
+    /// If there was no response or its code is not 2xx.
     pub fn result(self) -> Result<Value, Failure> {
         match self {
             Self::Response { code, body } if (200..300).contains(&code) => Ok(body),
@@ -95,25 +95,25 @@ impl Call {
         call
     }
 
-    /// The node.
+    /// Gets a Node.
     #[must_use]
     pub fn node(node: &str) -> Self {
         Self::get(node_path(node), Group::Core)
     }
 
-    /// kured's DaemonSet.
+    /// Gets kured's DaemonSet.
     #[must_use]
     pub fn own_daemonset(settings: &Settings) -> Self {
         Self::daemonset(&settings.ds_namespace, &settings.ds_name)
     }
 
-    /// A DaemonSet.
+    /// Gets a DaemonSet.
     #[must_use]
     pub fn daemonset(namespace: &str, name: &str) -> Self {
         Self::get(format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}"), Group::Apps)
     }
 
-    /// kured's DaemonSet as a whole, with its resourceVersion.
+    /// Replaces kured's DaemonSet, conditional on its resourceVersion.
     #[must_use]
     pub fn put_daemonset(settings: &Settings, daemonset: Value) -> Self {
         let mut call = Self::own_daemonset(settings);
@@ -128,7 +128,7 @@ impl Call {
         Self::patch_node(node, STRATEGIC, json!({"spec": {"unschedulable": value}}))
     }
 
-    /// Writes the whole node back with both annotations; its resourceVersion makes a conflict possible.
+    /// Writes the entire Node back with both annotations. It includes the resourceVersion, so it can conflict.
     #[must_use]
     pub fn annotate(node: &str, mut object: Value, now: &str) -> Self {
         let annotations = member(member(&mut object, "metadata"), "annotations");
@@ -139,7 +139,7 @@ impl Call {
         Self::patch_node(node, STRATEGIC, object)
     }
 
-    /// Removes the annotation; without a test.
+    /// Removes the in-progress annotation unconditionally.
     #[must_use]
     pub fn remove_annotation(node: &str) -> Self {
         let path = format!("/metadata/annotations/{}", IN_PROGRESS.replace('/', "~1"));
@@ -154,8 +154,8 @@ impl Call {
         Self::patch_node(node, STRATEGIC, json!({"metadata": {"labels": labels}}))
     }
 
-    /// Adds or removes the taint; none where the node has it, or lacks it, already. The first taint of a node tests
-    /// the whole specification, so any other writer makes it fail.
+    /// Adds or removes the taint, or returns `None` if nothing would change. The patch for a node's first taint tests
+    /// the entire spec, so any concurrent change to the spec makes it fail.
     #[must_use]
     pub fn taint(node: &str, object: &Value, key: &str, wanted: bool) -> Option<Self> {
         let taints = object.pointer("/spec/taints").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
@@ -176,7 +176,7 @@ impl Call {
         Some(Self::patch_node(node, JSON, steps))
     }
 
-    /// The node's pods that match a blocking selector and have not ended.
+    /// Lists the node's unfinished pods that match a blocking selector.
     #[must_use]
     pub fn blocking_pods(node: &str, selector: &str) -> Self {
         let phases = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Unknown";
@@ -186,7 +186,7 @@ impl Call {
         call
     }
 
-    /// The node's pods, for a drain.
+    /// Lists the node's pods for a drain.
     #[must_use]
     pub fn pods(node: &str, selector: &str) -> Self {
         let mut call = Self::get("/api/v1/pods".to_owned(), Group::Core);
@@ -195,13 +195,13 @@ impl Call {
         call
     }
 
-    /// Whether evictions are served.
+    /// Checks whether the server supports evictions.
     #[must_use]
     pub fn eviction_support() -> Self {
         Self::get("/api/v1".to_owned(), Group::Discovery)
     }
 
-    /// Asks for an eviction; kured names no uid.
+    /// Evicts a pod. kured sets no UID precondition.
     #[must_use]
     pub fn evict(namespace: &str, name: &str, grace: i64) -> Self {
         let options = if grace < 0 { json!({}) } else { json!({"gracePeriodSeconds": grace}) };
@@ -212,7 +212,7 @@ impl Call {
         call
     }
 
-    /// A pod.
+    /// Gets a pod.
     #[must_use]
     pub fn pod(namespace: &str, name: &str) -> Self {
         Self::get(format!("/api/v1/namespaces/{namespace}/pods/{name}"), Group::Core)
@@ -226,8 +226,8 @@ fn node_path(node: &str) -> String {
     format!("/api/v1/nodes/{node}")
 }
 
-/// A member of an object, made where it is not there. The real one panics on a node without annotations; kubelets and
-/// controllers always set some.
+/// Returns a member of an object, creating it if absent. The real kured panics on a Node without annotations, but
+/// kubelets and controllers always set some.
 pub fn member<'a>(object: &'a mut Value, name: &str) -> &'a mut Value {
     if object.get(name).is_none_or(|found| !found.is_object())
         && let Some(map) = object.as_object_mut()

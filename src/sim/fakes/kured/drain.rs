@@ -1,7 +1,7 @@
-//! kured's drain: that of kubectl's library, with force, emptyDir data and all DaemonSets.
+//! kured's drain, which uses kubectl's library with force, deletes emptyDir data and ignores DaemonSets.
 //!
-//! List, one look at the DaemonSet of each pod that has one, then all evictions at once; each pod is looked at every
-//! second until it is gone. A refused eviction is tried again until the time is over.
+//! It lists the pods, reads the DaemonSet of each pod that has one, and sends all evictions at once. It polls each pod
+//! every second until the pod is gone, and retries refused evictions until the timeout.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,19 +13,19 @@ use super::log::{Level, duration};
 use super::ticker::after;
 use super::{Effect, Event, Kured, State};
 
-/// Between two looks at a pod that was evicted.
+/// The interval between polls of an evicted pod.
 const POLL: Duration = Duration::from_secs(1);
 
-/// A drain.
+/// The state of a drain.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Drain {
-    /// The number of the sleep until `--drain-timeout` is over; 0 without one.
+    /// The ID of the `--drain-timeout` sleep, or 0 if there is no timeout.
     timeout: u64,
-    /// Pods of DaemonSets that are to be looked at.
+    /// Pods whose DaemonSet has not been read yet.
     owners: VecDeque<(Pod, Value)>,
-    /// Pods that have to go.
+    /// The pods to evict.
     pods: Vec<Pod>,
-    /// What is under way, by number.
+    /// Pending effects by ID.
     waits: BTreeMap<u64, Wait>,
     errors: Vec<String>,
 }
@@ -45,11 +45,11 @@ enum Wait {
     Support,
     /// An eviction of the n-th pod.
     Evict(usize),
-    /// The pause before the next one.
+    /// The delay before retrying that eviction.
     Retry(usize),
-    /// A look at the n-th pod.
+    /// A read of the n-th pod.
     Get(usize),
-    /// The pause before the next one.
+    /// The delay before the next read.
     Poll(usize),
 }
 
@@ -92,7 +92,7 @@ impl Kured {
         self.continue_drain(drain);
     }
 
-    /// Goes on waiting, or ends: also after an error all other pods are waited for.
+    /// Ends the drain if nothing is pending. After an error, it still waits for all other pods.
     fn continue_drain(&mut self, drain: Drain) {
         if drain.waits.is_empty() && drain.owners.is_empty() {
             let result = if drain.errors.is_empty() { Ok(()) } else { Err(aggregate(&drain.errors)) };
@@ -146,7 +146,7 @@ impl Kured {
         let Some((pod, _)) = drain.owners.pop_front() else { return self.continue_drain(drain) };
         match result {
             Ok(_) => {}
-            // With force the pod of a DaemonSet that is gone goes too.
+            // With force, a pod whose DaemonSet no longer exists is evicted too.
             Err(failure) if failure.code == 404 => drain.pods.push(pod),
             Err(failure) => return self.end_drain(Err(failure.message)),
         }
@@ -196,7 +196,7 @@ impl Kured {
                 let name = format!("error when waiting for pod {:?} in namespace {:?}", pod.name, pod.namespace);
                 drain.finish(index, Some(format!("{name} to terminate: {}", failure.message)));
             }
-            // Another one of that name is as good as gone.
+            // A different pod with the same name means that the original is gone.
             Ok(found) if found.pointer("/metadata/uid").and_then(Value::as_str) != Some(&*pod.uid) => {
                 drain.finish(index, None);
             }
@@ -238,7 +238,7 @@ impl Drain {
     }
 }
 
-/// Several errors as Kubernetes' aggregate prints them.
+/// Formats errors like a Kubernetes aggregate error.
 fn aggregate(errors: &[String]) -> String {
     match errors {
         [one] => one.clone(),

@@ -1,35 +1,34 @@
-//! kured's lock as kured itself reads and writes it (`pkg/daemonsetlock`): Go's decoder, Go's encoder, and what gets
-//! lost between them.
+//! kured's lock as kured reads and writes it (`pkg/daemonsetlock`), including what Go's JSON decoder and encoder drop.
 //!
-//! A second reading on purpose: maint's own codec keeps what it does not know and tells garbage from absence, kured
-//! does neither.
+//! This is deliberately separate from maint's codec, which preserves unknown fields and distinguishes invalid values
+//! from absent ones. kured does neither.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
 use super::settings::Settings;
 
-/// One holder, as Go decodes it: what is missing or null is the zero value.
+/// One lock holder as Go decodes it. Missing and null fields get their zero value.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Entry {
     /// `nodeID`
     pub node_id: String,
     /// `metadata.unschedulable`
     pub unschedulable: bool,
-    /// `created` as Go writes it again; none is Go's zero time.
+    /// `created` as Go re-encodes it. `None` is Go's zero time.
     pub created: Option<String>,
     /// `TTL` in nanoseconds.
     pub ttl: i64,
 }
 
-/// What came of an attempt to take the lock.
+/// The result of an attempt to take the lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Acquire {
-    /// This is to be written.
+    /// Write this value.
     Write(String),
-    /// The single lock names this node already.
+    /// This node already holds the single lock.
     AlreadyHeld,
-    /// Somebody else has it; the name is what gets logged, empty with the multi lock.
+    /// Another node holds the lock. The name is logged, and is empty for the multi lock.
     Refused(String),
 }
 
@@ -42,7 +41,8 @@ impl Entry {
         Self { node_id: node.to_owned(), unschedulable, created: Some(now.to_string()), ttl }
     }
 
-    /// By the stored TTL, not by the flag; without `created` the age is as long as Go can say, 292 years.
+    /// Whether the stored TTL has passed. The flag is ignored. Without `created`, the age is Go's maximum duration of
+    /// 292 years.
     #[must_use]
     pub fn expired(&self, now: Timestamp) -> bool {
         let created = self.created.as_deref().and_then(|text| text.parse::<Timestamp>().ok());
@@ -72,7 +72,7 @@ impl Entry {
         Ok(entry)
     }
 
-    /// Go's order of fields, and nothing that kured does not know.
+    /// Encodes the fields that kured knows, in Go's order.
     fn encode(&self) -> String {
         let created = self.created.as_deref().unwrap_or(ZERO_TIME);
         format!(
@@ -88,7 +88,7 @@ fn parse(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
 
-/// Members of an object; Go takes null for an object without any.
+/// The members of an object. Go treats null as an empty object.
 fn fields(value: &Value) -> Result<Vec<(&str, &Value)>, String> {
     match value {
         Value::Null => Ok(Vec::new()),
@@ -97,7 +97,7 @@ fn fields(value: &Value) -> Result<Vec<(&str, &Value)>, String> {
     }
 }
 
-/// Go finds a field also when the letters differ in case.
+/// Go matches field names case-insensitively.
 fn known<'a>(key: &str, names: &[&'a str]) -> Option<&'a str> {
     names.iter().copied().find(|name| name.eq_ignore_ascii_case(key))
 }
@@ -121,7 +121,7 @@ fn text(value: &Value, into: &mut String) -> Result<(), String> {
     Ok(())
 }
 
-/// RFC 3339 with capital T and Z, as Go demands it; the fraction loses its last zeros when it is written again.
+/// Parses RFC 3339 with uppercase T and Z, as Go requires. Re-encoding drops trailing zeros from the fraction.
 fn time(value: &Value) -> Result<String, String> {
     let text = value.as_str().ok_or_else(|| "Time.UnmarshalJSON: input is not a JSON string".to_owned())?;
     let strict = text.len() >= 20 && text.as_bytes()[10] == b'T' && !text.contains(['t', 'z', ' ']);
@@ -139,7 +139,7 @@ fn decode_multi(text: &str) -> Result<Vec<Entry>, String> {
     let mut entries = Vec::new();
     for (key, value) in fields(&value)? {
         match known(key, &["maxOwners", "locks"]) {
-            // Read only to be of the right type: the flag counts.
+            // Only the type is checked. The flag determines the limit.
             Some("maxOwners") if !value.is_null() && value.as_i64().is_none() => return Err(mismatch(value, "int")),
             Some("locks") if !value.is_null() => {
                 let list = value.as_array().ok_or_else(|| mismatch(value, "[]LockAnnotationValue"))?;
@@ -156,7 +156,7 @@ fn encode_multi(owners: i64, entries: &[Entry]) -> String {
     format!(r#"{{"maxOwners":{owners},"locks":[{}]}}"#, locks.join(","))
 }
 
-/// `maxOwners` as it stands, for a release: kured writes back what it read.
+/// The stored `maxOwners`, which kured writes back unchanged on release.
 fn max_owners(text: &str) -> i64 {
     let value: Option<Value> = serde_json::from_str(text).ok();
     let map: Option<Map<String, Value>> = value.and_then(|value| value.as_object().cloned());
@@ -174,8 +174,8 @@ pub fn holding(settings: &Settings, node: &str, value: Option<&str>, now: Timest
     Ok(entries.into_iter().find(|entry| entry.node_id == node && !entry.expired(now)))
 }
 
-/// Whether the single lock's metadata says unschedulable, whoever holds it and however old it is; none where it says
-/// nothing. Up to 1.16.1 the test for holding copies this into kured's memory.
+/// The single lock's `metadata.unschedulable`, if set, regardless of holder and age. Up to 1.16.1, kured copies this
+/// value into memory when it tests the lock.
 #[must_use]
 pub fn metadata(value: Option<&str>) -> Option<bool> {
     let value: Value = serde_json::from_str(value?).ok()?;
@@ -185,10 +185,10 @@ pub fn metadata(value: Option<&str>) -> Option<bool> {
     value.as_bool()
 }
 
-/// What an attempt to take the lock does.
+/// Decides the result of an attempt to take the lock.
 ///
 /// # Errors
-/// A value that Go cannot decode: nobody acquires.
+/// If Go cannot decode the value. No node can then take the lock.
 pub fn acquire(
     settings: &Settings,
     node: &str,
@@ -200,7 +200,7 @@ pub fn acquire(
     if settings.is_multi() {
         let mut entries = value.map(decode_multi).transpose().map_err(|e| format!("error getting multi lock: {e}"))?;
         let entries = entries.get_or_insert_default();
-        // Expired ones count until the list is full; whether this node is in it already is not asked.
+        // Expired entries stay until the list is full. kured does not check whether this node is already listed.
         if entries.len() >= settings.concurrency {
             let before = entries.len();
             entries.retain(|entry| !entry.expired(now));
@@ -221,10 +221,10 @@ pub fn acquire(
     Ok(Acquire::Write(own_entry.encode()))
 }
 
-/// What is left after a release; none deletes the annotation.
+/// The lock's value after a release. `None` deletes the annotation.
 ///
 /// # Errors
-/// The lock is not held by this node, or cannot be decoded.
+/// If this node does not hold the lock, or the value cannot be decoded.
 pub fn release(settings: &Settings, node: &str, value: Option<&str>) -> Result<Option<String>, String> {
     if settings.is_multi() {
         let mut entries = value.map(decode_multi).transpose()?.unwrap_or_default();

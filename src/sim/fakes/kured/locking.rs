@@ -1,4 +1,5 @@
-//! The three operations on the lock: read, decide, write, and try again.
+//! Testing, acquiring and releasing the lock. Each operation reads the DaemonSet, decides, writes if needed, and
+//! retries.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::settings::Range;
 use super::ticker::after;
 use super::{Kured, State};
 
-/// What is done with the lock.
+/// An operation on the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     Holding,
@@ -20,7 +21,7 @@ pub(super) enum Operation {
     Release,
 }
 
-/// Where it leads to.
+/// Why the operation runs, which determines what follows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     StartUp,
@@ -28,7 +29,7 @@ pub(super) enum Purpose {
     FailedDrain,
 }
 
-/// Where an operation is.
+/// What an operation is waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// `--lock-release-delay`
@@ -39,7 +40,7 @@ pub(super) enum Stage {
     Pause,
     /// The write.
     Write,
-    /// The second after a conflict.
+    /// The one-second delay after a conflict.
     Conflict,
 }
 
@@ -49,22 +50,22 @@ pub(super) struct LockStep {
     operation: Operation,
     purpose: Purpose,
     stage: Stage,
-    /// When reading the DaemonSet is given up.
+    /// The deadline for reading the DaemonSet.
     give_up: Timestamp,
 }
 
-/// Between two attempts to read the DaemonSet.
+/// The interval between attempts to read the DaemonSet.
 const RETRY: Duration = Duration::from_secs(5);
-/// After so long it is not tried again.
+/// How long reads are retried.
 const GIVE_UP: Duration = Duration::from_secs(300);
-/// Between a conflict and the next attempt; there is no limit of attempts.
+/// The delay after a conflict. Attempts are unlimited.
 const CONFLICT: Duration = Duration::from_secs(1);
 
 impl Kured {
     pub(super) fn start_lock_operation(&mut self, operation: Operation, purpose: Purpose) {
         let step = LockStep { operation, purpose, stage: Stage::Delay, give_up: self.now };
         let delay = self.settings.lock_release_delay;
-        // Up to 1.16.1 only the start-up waited.
+        // Up to 1.16.1, the delay applies only at startup.
         let waits = self.settings.range() == Range::Current || purpose == Purpose::StartUp;
         if operation == Operation::Release && waits && !delay.is_zero() {
             self.info(match self.settings.range() {
@@ -142,7 +143,7 @@ impl Kured {
     fn lock_held(&mut self, step: LockStep, value: Option<&str>, result: Result<Option<lock::Entry>, String>) {
         let old = self.settings.range() != Range::Current;
         if old && !self.settings.is_multi() && result.is_ok() {
-            // The metadata of whatever lock is there lands in memory, also of a foreign or an expired one.
+            // kured copies the metadata of any lock into memory, even an expired one or another node's.
             self.unschedulable = lock::metadata(value).unwrap_or(self.unschedulable);
         }
         match step.purpose {

@@ -1,10 +1,10 @@
-//! kured's log lines: logrus' text form without a terminal.
+//! kured's log lines, in the logrus text format for non-terminal output.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 
-/// How loud a line is.
+/// A log level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Level {
     /// `info`
@@ -13,7 +13,7 @@ pub enum Level {
     Warning,
     /// `error`
     Error,
-    /// `fatal`: the process exits with 1 behind it.
+    /// `fatal`: the process then exits with code 1.
     Fatal,
 }
 
@@ -28,7 +28,7 @@ impl Level {
     }
 }
 
-/// One line, without its end: time, level, message, each quoted where it is not a plain word.
+/// Formats a line without its newline: time, level and message, each quoted unless it is a plain word.
 #[must_use]
 pub fn line(at: Timestamp, level: Level, text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-._/@^+".contains(c);

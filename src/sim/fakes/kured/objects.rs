@@ -1,11 +1,11 @@
-//! The objects of an installation: kured's DaemonSet in its two common forms, its account and its rights.
+//! The objects of a kured installation: the DaemonSet in its two common forms, the ServiceAccount and RBAC.
 
 use serde_json::{Value, json};
 
-/// The name of DaemonSet, account, roles and bindings.
+/// The name of the DaemonSet, ServiceAccount, roles and bindings.
 pub const NAME: &str = "kured";
 
-/// Where kured's flags and names come from.
+/// How kured was installed, which determines its flags and labels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     /// `kured-ds.yaml` of a release: kube-system, all flags in `command`, label `name=kured`.
@@ -69,8 +69,8 @@ pub fn daemonset(form: Form, namespace: &str, version: &str, flags: &[String]) -
     })
 }
 
-/// Account, rights and bindings, each with the path that it is created at. They are `kured-rbac.yaml` of a release;
-/// the account itself stands in `kured-ds.yaml`, and without it the DaemonSet makes no pods.
+/// The ServiceAccount, roles and bindings, each with the API path to create it at. They match a release's
+/// `kured-rbac.yaml`. The ServiceAccount comes from `kured-ds.yaml`, and the DaemonSet cannot create pods without it.
 #[must_use]
 pub fn access(form: Form, namespace: &str) -> Vec<(String, Value)> {
     let group = "rbac.authorization.k8s.io";

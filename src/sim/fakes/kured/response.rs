@@ -1,7 +1,7 @@
-//! What kured makes of an answer to its question (measured on 1.23.0 with client_golang 1.23.2; its `api/prometheus/v1`
-//! and kured's `pkg/blockers`).
+//! How kured interprets the response to its query. Based on kured's `pkg/blockers` and client_golang's
+//! `api/prometheus/v1`, and measured on kured 1.23.0 with client_golang 1.23.2.
 //!
-//! What a decoder says about a body that it cannot read is noise: only the text before it is kured's.
+//! Decoder error details are approximate. Only the text before them matches kured.
 
 use std::collections::BTreeSet;
 
@@ -9,44 +9,44 @@ use serde_json::Value;
 
 use super::settings::AlertFilter;
 
-/// What came back.
+/// The result of kured's query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QueryResponse {
-    /// A whole HTTP answer, after redirects.
+    /// A complete HTTP response, after redirects.
     Http {
-        /// HTTP code.
+        /// The HTTP status code.
         status: u16,
         /// Body.
         body: String,
     },
-    /// Nobody listens.
+    /// The connection was refused.
     Refused,
-    /// The connection was closed before or within the answer.
+    /// The connection was closed before the response was complete.
     Closed,
     /// The connection was reset.
     Reset,
     /// The name was not resolved.
     Unresolved,
-    /// The address does not answer: known after 30 s.
+    /// The connection attempt timed out after 30 seconds.
     Dropped,
-    /// Accepted, and no answer or no rest of it ever comes. The client has no time limit.
+    /// The connection was accepted, but the response never completes. The client has no timeout.
     Hang,
 }
 
 impl QueryResponse {
-    /// An HTTP answer.
+    /// Creates an HTTP response.
     #[must_use]
     pub fn http(status: u16, body: &str) -> Self {
         Self::Http { status, body: body.to_owned() }
     }
 
-    /// The answer that lets a node go.
+    /// The response that allows a reboot.
     #[must_use]
     pub fn allow() -> Self {
         Self::http(200, r#"{"status":"success","data":{"resultType":"vector","result":[]}}"#)
     }
 
-    /// The answer that blocks a node with a reason.
+    /// The response that blocks a reboot with a reason.
     #[must_use]
     pub fn block(reason: &str) -> Self {
         let sample = serde_json::json!({"metric": {"__name__": "ALERTS", "alertname": reason, "alertstate": "firing"},
@@ -56,31 +56,32 @@ impl QueryResponse {
     }
 }
 
-/// What follows.
+/// What kured concludes from a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     /// Nothing blocks.
     Go,
-    /// Blocked until the next tick; the text is logged.
+    /// Blocked until the next tick. kured logs the text.
     Blocked(String),
-    /// Nothing happens any more, not even a log line, until the connection breaks.
+    /// kured hangs without logging until the connection breaks.
     Stuck,
 }
 
-/// What a client does with an answer before it judges it.
+/// What the HTTP client does with a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientAction {
-    /// It judges it.
+    /// Evaluate the response.
     Evaluate,
-    /// It asks again by GET with the form as query (client_golang's fallback).
+    /// Retry with GET and the form as the query string (client_golang's fallback).
     RetryWithGet,
-    /// It follows `Location` with the same method and body (Go's `net/http`).
+    /// Follow `Location` with the same method and body (Go's `net/http`).
     Follow,
-    /// It follows `Location` by GET without a body.
+    /// Follow `Location` with GET and no body.
     FollowWithGet,
 }
 
-/// What follows from the code of an answer to a request by POST or GET. 403 is final here; newer clients fall back on it.
+/// The client's action for the status code of a POST or GET. 403 is final here, although newer clients retry it with
+/// GET.
 #[must_use]
 pub const fn client_action(status: u16, by_post: bool) -> ClientAction {
     match status {
@@ -91,7 +92,7 @@ pub const fn client_action(status: u16, by_post: bool) -> ClientAction {
     }
 }
 
-/// Judges an answer to a question that was sent to `url` (without the path that the client appends).
+/// Evaluates the response to a query sent to `url`, which excludes the path that the client appends.
 #[must_use]
 pub fn evaluate(response: &QueryResponse, url: &str, filter: &AlertFilter) -> Verdict {
     let failed = |why: &str| {
@@ -130,7 +131,7 @@ fn authority(url: &str) -> String {
     if host.contains(':') { host.to_owned() } else { format!("{host}:80") }
 }
 
-/// Names of the alerts that block, sorted, each once.
+/// The sorted, unique names of the blocking alerts.
 fn active_alerts(status: u16, body: &str, filter: &AlertFilter) -> Result<BTreeSet<String>, String> {
     let is_api_error = matches!(status, 400 | 422);
     match status {
@@ -173,7 +174,7 @@ fn vector(data: Option<&Value>, filter: &AlertFilter) -> Result<BTreeSet<String>
         "matrix" | "scalar" | "string" => return Err(format!("unexpected value type {result}")),
         other => return Err(format!("unexpected value type {other:?}")),
     }
-    // Measured: null is an error for the decoder, and so is a missing result.
+    // The real decoder rejects a null or missing result.
     let samples = result.as_array().ok_or("decode vector: expects [")?;
     let mut names = BTreeSet::new();
     for sample in samples {
@@ -188,7 +189,7 @@ fn vector(data: Option<&Value>, filter: &AlertFilter) -> Result<BTreeSet<String>
     Ok(names)
 }
 
-/// Labels and value of a sample. What is not there is the zero value, and zero does not block.
+/// The labels and value of a sample. Missing fields get Go's zero value, and a value of zero does not block.
 fn read_sample(sample: &Value) -> Result<(Vec<(&str, &str)>, f64), String> {
     let sample = sample.as_object().ok_or("decode sample: expects {")?;
     let mut labels = Vec::new();
@@ -212,7 +213,7 @@ fn read_sample(sample: &Value) -> Result<(Vec<(&str, &str)>, f64), String> {
     Ok((labels, value))
 }
 
-/// Go's `strconv.ParseFloat`, as far as Prometheus writes numbers.
+/// Go's `strconv.ParseFloat`, for the number formats that Prometheus writes.
 fn number(text: &str) -> Result<f64, String> {
     text.parse().map_err(|_| format!("strconv.ParseFloat: parsing {text:?}: invalid syntax"))
 }

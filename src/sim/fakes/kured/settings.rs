@@ -1,4 +1,4 @@
-//! kured's flags and versions, as far as they change what it does.
+//! The kured flags and versions that affect its behavior.
 
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use super::window::Window;
 /// A release of kured, `1.minor.patch`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version {
-    /// The second number.
+    /// The minor version.
     pub minor: u32,
-    /// The third number.
+    /// The patch version.
     pub patch: u32,
 }
 
 impl Version {
-    /// The newest one whose process was measured.
+    /// The newest release that was measured.
     pub const MEASURED: Self = Self::new(23, 0);
 
     /// `1.minor.patch`
@@ -25,14 +25,14 @@ impl Version {
         Self { minor, patch }
     }
 
-    /// From `1.23.0`; none for what is no release of the first major version.
+    /// Parses a version such as `1.23.0`. Returns `None` unless it is a 1.x release.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (minor, patch) = text.strip_prefix("1.")?.split_once('.')?;
         Some(Self::new(minor.parse().ok()?, patch.parse().ok()?))
     }
 
-    /// Which of the loops it runs. None before 1.10, which nobody played.
+    /// The range that the release belongs to. `None` before 1.10, which is not simulated.
     #[must_use]
     pub fn range(self) -> Option<Range> {
         match (self.minor, self.patch) {
@@ -48,33 +48,33 @@ impl Version {
 /// Releases with the same loop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Range {
-    /// 1.10.0 to 1.12.2: blockers, node, annotations, lock. Errors of the lock end the process.
+    /// 1.10.0 to 1.12.2: blockers, node, annotations, lock. Lock errors are fatal.
     BlockersFirst,
-    /// 1.13.0 to 1.13.2: node, annotations, lock, blockers: a blocked node keeps the lock (kured #792).
+    /// 1.13.0 to 1.13.2: node, annotations, lock, blockers. A blocked node keeps the lock (kured #792).
     LockFirst,
-    /// 1.14.0 to 1.16.1: node, annotations, blockers, lock. Errors of the lock end the process; the start-up of the
-    /// multi lock forgets whether the node was cordoned before.
+    /// 1.14.0 to 1.16.1: node, annotations, blockers, lock. Lock errors are fatal. With the multi lock, startup ignores
+    /// whether the node was already cordoned.
     FatalLock,
-    /// 1.16.2 to 1.23.0: the same order; errors of the lock are logged; the release delay lies in the release, so it
-    /// also delays the uncordon after a failed drain (kured #1129).
+    /// 1.16.2 to 1.23.0: the same order, but lock errors are only logged. The release delay applies to every release of
+    /// the lock, so it also delays the uncordon after a failed drain (kured #1129).
     Current,
 }
 
-/// Which alerts count.
+/// Selects the alerts that block a reboot.
 #[derive(Debug, Clone, Default)]
 pub struct AlertFilter {
-    /// `--alert-filter-regexp`: names that it finds do not block.
+    /// `--alert-filter-regexp`: matching alerts do not block.
     pub regexp: Option<Regex>,
-    /// `--alert-filter-match-only`: only names that it finds block.
+    /// `--alert-filter-match-only`: only matching alerts block.
     pub match_only: bool,
-    /// `--alert-firing-only`: pending ones do not block.
+    /// `--alert-firing-only`: pending alerts do not block.
     pub firing_only: bool,
 }
 
-/// kured's flags. Defaults are those of 1.23.0. Notifications and `--skip-wait-for-delete-timeout` are not played.
+/// kured's flags, with the defaults of 1.23.0. Notifications and `--skip-wait-for-delete-timeout` are not simulated.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Which release is played.
+    /// The simulated release.
     pub version: Version,
     /// `--ds-namespace`
     pub ds_namespace: String,
@@ -90,9 +90,9 @@ pub struct Settings {
     pub lock_release_delay: Duration,
     /// `--drain-delay` (1.15 and newer)
     pub drain_delay: Duration,
-    /// `--drain-timeout`; zero waits for ever.
+    /// `--drain-timeout`; zero waits forever.
     pub drain_timeout: Duration,
-    /// `--drain-grace-period` in seconds; negative is the pod's own.
+    /// `--drain-grace-period` in seconds. A negative value uses the pod's own grace period.
     pub drain_grace: i64,
     /// `--drain-pod-selector` (1.14 and newer)
     pub drain_pod_selector: String,
@@ -104,11 +104,11 @@ pub struct Settings {
     pub annotate_nodes: bool,
     /// `--period`
     pub period: Duration,
-    /// `--force-reboot`: a failed drain does not stop it.
+    /// `--force-reboot`: reboot even if the drain fails.
     pub force_reboot: bool,
     /// `--reboot-days`, `--start-time`, `--end-time`, `--time-zone`
     pub window: Window,
-    /// `--prometheus-url` as the process gets it: the node's name is in it already.
+    /// `--prometheus-url`, with the node name already expanded.
     pub prometheus_url: Option<String>,
     /// The three alert flags.
     pub alerts: AlertFilter,
@@ -118,7 +118,7 @@ pub struct Settings {
     pub pre_labels: Vec<(String, String)>,
     /// `--post-reboot-node-labels`
     pub post_labels: Vec<(String, String)>,
-    /// Period of the start-up phase. One minute, no flag; shorter only in tests that would wait too long.
+    /// The period of the startup phase. kured fixes it at one minute, and only tests shorten it.
     pub startup_period: Duration,
 }
 
@@ -153,7 +153,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// The loop that this version runs; the current one for a version that nobody played, see [`Self::refused`].
+    /// The range of this version, or the current range for an unsupported version. See [`Self::startup_error`].
     #[must_use]
     pub fn range(&self) -> Range {
         self.version.range().unwrap_or(Range::Current)
@@ -165,11 +165,11 @@ impl Settings {
         self.concurrency > 1
     }
 
-    /// Why a process of this version would not start with these flags.
+    /// Why this version would not start with these flags.
     #[must_use]
     pub fn startup_error(&self) -> Option<String> {
         if self.version.range().is_none() {
-            return Some(format!("kured 1.{}.{} is not played", self.version.minor, self.version.patch));
+            return Some(format!("kured 1.{}.{} is not simulated", self.version.minor, self.version.patch));
         }
         let since = [
             (self.concurrency > 1, 14, "concurrency"),
@@ -181,8 +181,8 @@ impl Settings {
         unknown.map(|(_, _, flag)| format!("unknown flag: --{flag}"))
     }
 
-    /// Whether the retry of a refused eviction waits: 1.22.0 to 1.23.0 leave kubectl's delay unset and ask again at
-    /// once (measured on 1.23.0).
+    /// The delay before retrying a refused eviction. 1.22.0 to 1.23.0 leave kubectl's delay unset and retry immediately
+    /// (measured on 1.23.0).
     #[must_use]
     pub const fn eviction_retry(&self) -> Duration {
         if self.version.minor >= 22 { Duration::ZERO } else { Duration::from_secs(5) }

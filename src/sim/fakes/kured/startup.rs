@@ -1,4 +1,4 @@
-//! The start-up phase: whoever finds itself holding the lock has rebooted, so it believes. Then the taint helper.
+//! kured's startup phase and taint helper. A process that holds the lock at startup assumes that its node has rebooted.
 
 use serde_json::Value;
 
@@ -42,11 +42,11 @@ impl Kured {
         self.start_lock_operation(Operation::Holding, Purpose::StartUp);
     }
 
-    /// Whether it holds the lock at its start, with the entry.
+    /// Handles the result of the lock test at startup.
     pub(super) fn startup_holding(&mut self, result: Result<Option<lock::Entry>, String>, multi_forgets: bool) {
         match result {
             Ok(Some(entry)) => {
-                // The multi lock of 1.14 to 1.16.1 asks only whether it holds, so it always uncordons.
+                // With the multi lock, 1.14 to 1.16.1 ignore the entry's metadata and always uncordon.
                 self.unschedulable = entry.unschedulable && !multi_forgets;
                 let node = self.node.clone();
                 self.call(State::StartNode, Call::node(&node));
@@ -77,7 +77,7 @@ impl Kured {
         }
     }
 
-    /// Uncordons without a request where the node, as it was read, is schedulable; says so all the same.
+    /// Logs the uncordon, but sends no request if the Node was schedulable when last read.
     pub(super) fn uncordon(&mut self, then: AfterUncordon) {
         let node = self.node.clone();
         self.info(format!("Uncordoning node {node}"));
@@ -108,7 +108,7 @@ impl Kured {
         self.after_uncordon(then);
     }
 
-    /// A failure of labels is only logged.
+    /// A failed label update is only logged.
     pub(super) fn labels_logged(&mut self, result: &Result<Value, Failure>) {
         if let Err(failure) = result {
             self.log(Level::Error, format!("Error updating node labels via k8s API: {}", failure.message));
@@ -165,7 +165,7 @@ impl Kured {
         }
     }
 
-    /// The taint helper reads the node also where no taint is configured.
+    /// The taint helper reads the Node even if no taint is configured.
     fn leave_startup(&mut self) {
         let node = self.node.clone();
         self.call(State::TaintNew, Call::node(&node));
@@ -192,7 +192,7 @@ impl Kured {
         self.end_tick();
     }
 
-    /// Adds or removes the taint, if one is configured and the process believes that it has to.
+    /// Adds or removes the taint, if one is configured and its assumed state differs.
     pub(super) fn set_taint(&mut self, wanted: bool, then: AfterTaint) {
         if self.settings.taint.is_empty() || self.tainted == wanted {
             return self.after_taint(then);

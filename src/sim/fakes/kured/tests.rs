@@ -1,4 +1,4 @@
-//! What the double must do: the runs of the real process, its answers, requests, races and versions.
+//! Tests that the fake kured matches the real one: measured runs, responses, requests, races and versions.
 
 mod flags;
 mod kills;

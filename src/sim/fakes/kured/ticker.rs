@@ -1,30 +1,30 @@
-//! kured's ticker (`pkg/delaytick`) and the limiter of its client.
+//! kured's ticker (`pkg/delaytick`) and the rate limiter of its client.
 
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-/// Later by a duration; the end of time at the latest.
+/// Adds a duration to a timestamp, saturating at the maximum.
 #[must_use]
 pub fn after(at: Timestamp, by: Duration) -> Timestamp {
     let by = SignedDuration::try_from(by).unwrap_or(SignedDuration::MAX);
     at.checked_add(by).unwrap_or(Timestamp::MAX)
 }
 
-/// A share of one, in millionths: drawn by the caller, so that chance has one source.
+/// A fraction in millionths. The caller draws it, so that there is only one source of randomness.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fraction(u32);
 
 impl Fraction {
-    /// Below a million; more is taken modulo.
+    /// Creates a fraction from `drawn` modulo one million.
     #[must_use]
     pub const fn millionths(drawn: u64) -> Self {
         Self((drawn % 1_000_000) as u32)
     }
 }
 
-/// Ticks: the first one after half a period to one and a half, then a fixed grid. What falls due while the loop is
-/// busy is kept: one tick waits to be handed over and one lies in Go's ticker, all others are lost.
+/// The first tick comes after 0.5 to 1.5 periods, and later ticks at a fixed interval. While the loop is busy, two
+/// ticks are buffered: one awaiting delivery and one in Go's ticker. Further ticks are dropped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticker {
     period: Duration,
@@ -36,14 +36,14 @@ pub struct Ticker {
 const MAX_BUFFERED: u8 = 2;
 
 impl Ticker {
-    /// A ticker that begins now.
+    /// Starts a ticker at `now`.
     #[must_use]
     pub fn start(now: Timestamp, period: Duration, fraction: Fraction) -> Self {
         let drawn = period.mul_f64(f64::from(fraction.0) / 1e6);
         Self { period: period.max(Duration::from_millis(1)), next: after(now, period / 2 + drawn), buffered: 0 }
     }
 
-    /// When the loop gets the tick that it asks for now; that one is spent.
+    /// Consumes the next tick and returns the time at which the loop receives it.
     pub fn take(&mut self, now: Timestamp) -> Timestamp {
         if self.next <= now {
             let late = Duration::try_from(now.duration_since(self.next)).unwrap_or_default();
@@ -64,8 +64,8 @@ impl Ticker {
     }
 }
 
-/// Which of the client's limiters a request goes through: client-go gives each API group its own unless a rate was
-/// set, and kured sets none. That gives the 110 pods in 25 s and the 101 refused evictions in 20 s that were measured.
+/// The rate limiter that a request uses. client-go has one per API group unless a rate is set, and kured sets none.
+/// This matches the measured 110 pods in 25s and 101 rejected evictions in 20s.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Group {
     /// Nodes and pods.
@@ -78,18 +78,18 @@ pub enum Group {
     Discovery,
 }
 
-/// client-go's defaults: five requests a second, ten at once.
+/// client-go's defaults: five requests per second, with a burst of ten.
 const EVERY: Duration = Duration::from_millis(200);
 const BURST: u32 = 10;
 
-/// One limiter.
+/// A token bucket rate limiter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Limiter {
     full_at: Option<Timestamp>,
 }
 
 impl Limiter {
-    /// When a request may leave that is made now.
+    /// Reserves a token and returns the time at which the request may be sent.
     pub fn reserve(&mut self, now: Timestamp) -> Timestamp {
         let full_at = self.full_at.unwrap_or(now).max(now);
         let room = EVERY.saturating_mul(BURST - 1);

@@ -1,4 +1,4 @@
-//! The loop: window, sentinel, node, blockers, lock, drain, reboot, in the order of the release.
+//! kured's main loop: window, sentinel, node, blockers, lock, drain and reboot. The order depends on the kured release.
 
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ impl Kured {
         if self.settings.window.contains(self.now) {
             self.check_sentinel(State::TickSentinel);
         } else {
-            // Nothing is said outside the window.
+            // kured logs nothing outside the window.
             self.set_taint(false, AfterTaint::EndTick);
         }
     }
@@ -127,7 +127,7 @@ impl Kured {
         self.blocked(format!("Reboot blocked: matching pods: [{}]", names.join(" ")));
     }
 
-    /// The tick is over: no taint; the lock is kept where this release had taken it already.
+    /// Ends the tick without a taint. A release that takes the lock first keeps it.
     fn blocked(&mut self, text: String) {
         self.log(Level::Warning, text);
         self.end_tick();
@@ -158,7 +158,7 @@ impl Kured {
         }
     }
 
-    /// None: acquired; a name: somebody else has it.
+    /// Handles a lock attempt. `None` means acquired; otherwise the result names the holder.
     pub(super) fn tick_acquired(&mut self, result: Result<Option<String>, String>) {
         let holder = match result {
             Ok(None) => return self.locked(),
@@ -203,7 +203,7 @@ impl Kured {
         let node = self.node.clone();
         self.info(format!("Draining node {node}"));
         if self.node_is_cordoned() {
-            // kubectl writes nothing where the node, as it was read, is cordoned already.
+            // kubectl skips the write if the node was already cordoned when it was read.
             return self.evict_pods();
         }
         self.remember_cordon(true);
@@ -238,13 +238,13 @@ impl Kured {
         }
     }
 
-    /// The lock first, then the uncordon, whatever the metadata says and whether or not the release went well.
+    /// Uncordons after the lock release, regardless of the lock's metadata and of whether the release succeeded.
     pub(super) fn failed_drain_released(&mut self, result: Result<(), String>) {
         if let Err(error) = result {
             self.log(Level::Error, format!("Error releasing lock: {error}"));
         }
         self.info("Performing a best-effort uncordon after failed cordon and drain");
-        // What the helper remembers is the cordon, so this always writes.
+        // The drain helper remembers the node as cordoned, so this always writes.
         self.remember_cordon(true);
         self.uncordon(AfterUncordon::EndTick);
     }

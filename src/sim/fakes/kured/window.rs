@@ -1,10 +1,11 @@
-//! kured's window, with its mistake: the day is that of now, also after midnight (`pkg/timewindow`).
+//! kured's reboot window (`pkg/timewindow`). It reproduces kured's bug of checking the current weekday even after
+//! midnight.
 
 use jiff::Timestamp;
 use jiff::civil::{Date, Time, Weekday};
 use jiff::tz::TimeZone;
 
-/// When a reboot may be decided on.
+/// The times at which kured may decide to reboot.
 #[derive(Debug, Clone)]
 pub struct Window {
     days: [bool; 7],
@@ -14,22 +15,22 @@ pub struct Window {
 }
 
 impl Default for Window {
-    /// Always: all days, 0:00 to 23:59:59, UTC.
+    /// Always open: every day from 0:00 to 23:59:59 UTC.
     fn default() -> Self {
         Self { days: [true; 7], start: Time::midnight(), end: Time::constant(23, 59, 59, 0), zone: TimeZone::UTC }
     }
 }
 
-/// A window's flag that is no such thing.
+/// An invalid window flag.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WindowError {
-    /// A word that is no weekday.
+    /// An invalid weekday.
     #[error("Invalid weekday: {0}")]
     Day(String),
-    /// A time in none of the forms.
+    /// A time in an unsupported format.
     #[error("Invalid time format: {0}")]
     Time(String),
-    /// A zone that is not known.
+    /// An unknown time zone.
     #[error("unknown time zone {0}")]
     Zone(String),
 }
@@ -45,10 +46,10 @@ const DAYS: [[&str; 3]; 7] = [
 ];
 
 impl Window {
-    /// From the values of the four flags. No days at all are never.
+    /// Parses the values of the four flags. A window without days never opens.
     ///
     /// # Errors
-    /// What kured itself refuses to start with.
+    /// Fails on the values that kured rejects at startup.
     pub fn parse(days: &[String], start: &str, end: &str, zone: &str) -> Result<Self, WindowError> {
         let mut open = [false; 7];
         for word in days.iter().filter(|word| !word.is_empty()) {
@@ -62,8 +63,8 @@ impl Window {
         Ok(Self { days: open, start: time(start)?, end: time(end)?, zone: known })
     }
 
-    /// Whether now is inside, both ends included. Today's weekday is asked before the wrap over midnight is looked
-    /// at: from 22:00 to 04:00 on `fri` is Friday 00:00 to 04:00 and 22:00 to 24:00, and not Saturday morning.
+    /// Whether `now` is inside the window, including both ends. The weekday is checked before the wrap at midnight. For
+    /// example, 22:00 to 04:00 on `fri` covers Friday 00:00 to 04:00 and 22:00 to 24:00, but not Saturday morning.
     #[must_use]
     pub fn contains(&self, now: Timestamp) -> bool {
         let local = now.to_zoned(self.zone.clone());
@@ -72,7 +73,7 @@ impl Window {
         }
         let at = |date: Date, time: Time| date.to_datetime(time).to_zoned(self.zone.clone());
         let (Ok(start), Ok(end)) = (at(local.date(), self.start), at(local.date(), self.end)) else { return false };
-        // kured ends its last second a nanosecond before the next one begins.
+        // kured includes the last second up to its final nanosecond.
         let day = jiff::SignedDuration::from_hours(24);
         let nearly = jiff::SignedDuration::new(0, 999_999_999);
         let (mut start, mut end) = (start.timestamp(), end.timestamp() + nearly);
@@ -91,7 +92,7 @@ const fn index(day: Weekday) -> u8 {
     day.to_sunday_zero_offset().unsigned_abs()
 }
 
-/// The forms that kured takes: `15:04`, `15:04:05`, `03:04pm`, `15`, `03pm`, `3pm`.
+/// Parses the formats that kured accepts: `15:04`, `15:04:05`, `03:04pm`, `15`, `03pm`, `3pm`.
 fn time(text: &str) -> Result<Time, WindowError> {
     let wrong = || WindowError::Time(text.to_owned());
     let (digits, half) = match (text.strip_suffix("pm"), text.strip_suffix("am")) {

@@ -1,4 +1,4 @@
-//! What befalls a night with kured by chance, one thing at a time.
+//! Injects random faults into a simulation with kured, one at a time.
 
 use std::time::Duration;
 
@@ -17,9 +17,9 @@ use crate::scenarios::kured::{Chaos, GITOPS, KuredSimulation, NODES};
 use crate::scenarios::query_service::ResponseFault;
 use crate::scenarios::{Person, REPLICAS};
 
-/// A person with kubectl and maint.
+/// The client name of a user of kubectl and maint.
 const PERSON: &str = "person";
-/// Who writes kured's lock and is neither kured nor maint.
+/// The client name of a third party that writes kured's lock.
 const THIRD_PARTY: &str = "stranger";
 
 const MANUAL: &str =
@@ -27,7 +27,7 @@ const MANUAL: &str =
 const LIST: &str = r#"{"maxOwners":2,"locks":[]}"#;
 const GHOSTS: &str = r#"{"maxOwners":2,"locks":[{"nodeID":"n9","metadata":{"unschedulable":false},"created":"2026-11-29T02:00:00Z","TTL":0}]}"#;
 
-/// What the lock says before the night begins.
+/// The initial value of kured's lock for a random index.
 pub(crate) const fn initial_lock(drawn: usize) -> Option<&'static str> {
     match drawn {
         0 => Some(GHOST),
@@ -39,7 +39,7 @@ pub(crate) const fn initial_lock(drawn: usize) -> Option<&'static str> {
     }
 }
 
-/// Whether something happens just by its being tried. What alters an answer counts where it does so.
+/// Whether a fault takes effect as soon as it is injected. A fault that alters a response is counted when it does so.
 fn takes_effect_immediately(sim: &KuredSimulation, kind: FaultKind, node: &str) -> bool {
     let is_cordoned = || {
         let node = sim.base.object(&ObjectKey::node(node));
@@ -57,12 +57,12 @@ fn takes_effect_immediately(sim: &KuredSimulation, kind: FaultKind, node: &str) 
     }
 }
 
-/// A person sees who holds the lock: he does not write over what is at work.
+/// A user can see who holds the lock and does not overwrite an active holder.
 fn may_write_lock(sim: &KuredSimulation) -> bool {
     sim.lock().is_none_or(|text| !text.contains("nodeID"))
 }
 
-/// A kured has the lock for a minute of a night: what is aimed at that waits for it, for five minutes at most.
+/// Waits up to five minutes for a kured to take the lock. kured holds it only for about a minute per simulation.
 async fn wait_for_kured_lock(sim: &KuredSimulation) {
     for _ in 0..150 {
         if NODES.into_iter().any(|node| sim.lock_names(node)) {
@@ -141,7 +141,7 @@ async fn inject(sim: &KuredSimulation, kind: FaultKind, random: &mut Random) {
     }
 }
 
-/// Nothing goes wrong any more. People take back what they said and did; one of them may tidy kured's lock.
+/// Ends all faults and reverts the users' changes. Optionally removes a foreign value from kured's lock.
 async fn heal(sim: &KuredSimulation, cleans_lock: bool) {
     sim.base.cluster.lock().faults.heal();
     for server in 0..NODES.len() {
@@ -164,7 +164,7 @@ async fn heal(sim: &KuredSimulation, cleans_lock: bool) {
     }
 }
 
-/// Whether somebody's hand is in the lock, and neither kured nor maint holds it.
+/// Whether the lock was edited manually and neither kured nor maint holds it.
 fn is_foreign_lock(sim: &KuredSimulation, text: &str) -> bool {
     let Ok(value) = serde_json::from_str::<Value>(text) else { return true };
     let entries = value.get("locks").and_then(Value::as_array).cloned().unwrap_or_else(|| vec![value.clone()]);
@@ -177,7 +177,7 @@ fn is_node(entry: &Value) -> bool {
     entry.get("nodeID").and_then(Value::as_str).is_some_and(|name| NODES.contains(&name))
 }
 
-/// A write of the lock that meets a fault; that of the node which is granted next.
+/// Injects a fault into the lock write of the next node that is granted.
 fn inject_lock_write_fault(sim: &KuredSimulation, random: &mut Random) {
     let faults = [
         Fault::StopBefore,
@@ -192,7 +192,7 @@ fn inject_lock_write_fault(sim: &KuredSimulation, random: &mut Random) {
     ];
     let fault = random.one_of(faults);
     if let Some(doors) = &sim.base.doors {
-        // Few nodes hear go in the time that is left for trouble: whoever does.
+        // Few nodes are granted while faults are active, so target all of them.
         for node in NODES {
             doors.on_go(node, fault);
         }

@@ -1,4 +1,4 @@
-//! What befalls a round, one thing at a time. Each ends what it began, and counts only where it met something.
+//! Injects faults into a round, one at a time. Each fault reverts itself and is counted only if it had an effect.
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -17,10 +17,10 @@ use crate::random::Random;
 use crate::scenarios::round::{POLL_INTERVAL, RESTART, Shape, is_active, node_of, records};
 use crate::scenarios::{Person, Simulation};
 
-/// Looks for the moment that an event needs before it is given up.
+/// How many times an event polls for its precondition before it is skipped.
 const MAX_POLLS: usize = 60;
 
-/// Lets one thing after another befall the round for as long as its plan says; then requests go well again.
+/// Injects one fault after another for as long as the plan says, then disables request faults.
 pub(crate) async fn run(sim: &Simulation, shape: &Shape) {
     let (clock, mut random) = (sim.cluster.clock(), generator(sim));
     let end = clock.now() + sim.plan.chaos;
@@ -48,7 +48,7 @@ struct Event<'a> {
 }
 
 impl Event<'_> {
-    /// None where it found nothing to befall.
+    /// Returns `None` if the fault had no target.
     async fn inject(&self, random: &mut Random) -> Option<()> {
         let (sim, node) = (self.sim, self.node);
         match self.kind {
@@ -98,12 +98,12 @@ impl Event<'_> {
         records(self.sim).into_iter().find(|record| predicate(record))
     }
 
-    /// The run in flight, else one that waits.
+    /// The run in flight, or else a pending one.
     fn run(&self) -> Option<Arc<Value>> {
         self.record(in_flight).or_else(|| self.record(is_active))
     }
 
-    /// Waits for a record to be so, while one is not over.
+    /// Waits for a Maintenance that matches. Gives up when no run is active.
     async fn wait_for_record(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
         for _ in 0..MAX_POLLS {
             if let Some(record) = self.record(&predicate) {
@@ -136,7 +136,7 @@ impl Event<'_> {
         self.sim.with(|world, _, _| world.settings().reboot_does_nothing = true);
         let met =
             self.wait_for_record(|record| is_acting(record) && before.as_deref() != Some(object::uid(record))).await;
-        // Its pod has to start first.
+        // The action pod has to start first.
         sleep(2 * POLL_INTERVAL).await;
         self.sim.with(|world, _, _| world.settings().reboot_does_nothing = false);
         met.map(drop)
@@ -153,7 +153,7 @@ impl Event<'_> {
         Some(())
     }
 
-    /// The same machine and boot under another uid, without cordon and annotations.
+    /// Recreates the Node with a new UID and the same boot ID, without its cordon and annotations.
     fn replace_node(&self, node: &str) -> Option<()> {
         let key = ObjectKey::node(node);
         let old = self.sim.object(&key)?;
@@ -195,14 +195,14 @@ impl Event<'_> {
         Some(())
     }
 
-    /// Settings are read at the start of a process, so new ones replace both.
+    /// Settings are read at startup, so a change restarts both replicas.
     fn roll_out(&self, settings: Option<Settings>) {
         *self.sim.edited.lock().unwrap_or_else(PoisonError::into_inner) = settings.map(Arc::new);
         kill_replicas(self.sim);
     }
 }
 
-/// Every node and the service go down at once; after a while the power is back.
+/// Powers off every node and kills maint, then powers the nodes on after `outage`.
 pub(crate) async fn power_cycle(sim: &Simulation, outage: Duration) {
     let nodes: Vec<String> =
         sim.cluster.lock().store.all("", "nodes").map(|node| object::name(node).to_owned()).collect();

@@ -1,4 +1,5 @@
-//! What makes a drain hard: pods that stay, budgets that lag, operators that take their time, webhooks that refuse.
+//! Faults that make a drain difficult: pods that do not terminate, lagging budgets, slow operators and denying
+//! webhooks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,47 +18,47 @@ use crate::random::Random;
 use crate::scenarios::TARGET;
 use crate::trace::Step;
 
-/// One trouble. Times are in seconds.
+/// A workload fault. Times are in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WorkloadFault {
-    /// The disruption controller looks so late.
+    /// The disruption controller lags by this time.
     SlowBudgets(u64),
-    /// A pod is Ready so long after it was bound.
+    /// Pods become Ready this long after they are bound.
     SlowStart(u64),
-    /// A budget of its own over several pods on the target, whose successors are Ready so late.
+    /// Several pods on the target share one budget, and their replacements start slowly.
     Crowd {
-        /// Pods, all over the cluster.
+        /// The number of pods in the whole cluster.
         replicas: i64,
-        /// From the binding of a successor to Ready.
+        /// The time from binding a replacement until it is Ready.
         start: u64,
     },
-    /// A pod on the target whose finalizer somebody takes off so long after its deletion; none: nobody does.
+    /// A pod on the target has a finalizer that is removed this long after its deletion, or never if `None`.
     Finalizer(Option<u64>),
-    /// A pod on the target that its kubelet does not end.
+    /// The kubelet does not terminate a pod on the target.
     Stuck,
-    /// A database whose primary is on the target; its operator moves it so long after the cordon.
+    /// A database primary is on the target. Its operator moves it this long after the cordon.
     Primary(u64),
-    /// A StatefulSet all over the cluster: its pods come back by the same name on another node.
+    /// A StatefulSet whose pods are recreated with the same name on another node.
     Successors,
-    /// A webhook refuses the evictions of a pod on the target so often; none: always.
+    /// A webhook denies the eviction of a pod on the target this many times, or always if `None`.
     Webhook(Option<u32>),
-    /// A namespace ends while it has a pod on the target.
+    /// A namespace is terminating while it has a pod on the target.
     EndingNamespace,
 }
 
-/// How they are named in labels and objects.
+/// The name and label of the `Crowd` workload.
 const CROWD: &str = "crowd";
-/// The label by which a database of CloudNativePG is known.
+/// The label that identifies a CloudNativePG database.
 const DATABASE: &str = "cnpg.io/cluster";
 
 impl WorkloadFault {
-    /// Whether a drain cannot end while it lasts.
+    /// Whether the fault blocks a drain indefinitely.
     #[must_use]
     pub const fn is_endless(self) -> bool {
         matches!(self, Self::Finalizer(None) | Self::Stuck | Self::Webhook(None) | Self::EndingNamespace)
     }
 
-    /// Which kind of trouble it is.
+    /// The kind of the fault.
     #[must_use]
     pub const fn kind(self) -> FaultKind {
         match self {
@@ -75,7 +76,7 @@ impl WorkloadFault {
         }
     }
 
-    /// How the pods begin that make it; none where it slows all of them.
+    /// The name prefix of the affected pods. `None` if the fault affects all pods.
     #[must_use]
     pub const fn pods(self) -> Option<&'static str> {
         match self {
@@ -90,7 +91,7 @@ impl WorkloadFault {
         }
     }
 
-    /// Puts what it needs into the cluster.
+    /// Creates the objects that the fault needs.
     pub fn prepare(self, inner: &mut Inner, now: Timestamp) {
         match self {
             Self::SlowBudgets(_) | Self::SlowStart(_) => {}
@@ -137,7 +138,7 @@ impl WorkloadFault {
         }
     }
 
-    /// Changes how long things take.
+    /// Adjusts the timing of the cluster.
     pub fn adjust_timing(self, settings: &mut cluster::Settings) {
         match self {
             Self::SlowBudgets(seconds) => settings.budget_lag = Duration::from_secs(seconds),
@@ -146,7 +147,7 @@ impl WorkloadFault {
         }
     }
 
-    /// One of each kind, by chance how bad.
+    /// One fault of each kind, with random parameters.
     pub fn all(random: &mut Random) -> Vec<Self> {
         let mut all = Self::transient(random).to_vec();
         all.push(Self::EndingNamespace);
@@ -154,10 +155,10 @@ impl WorkloadFault {
         all
     }
 
-    /// What never ends.
+    /// The faults that never end.
     const ENDLESS: [Self; 3] = [Self::Finalizer(None), Self::Stuck, Self::Webhook(None)];
 
-    /// What ends by itself, or lets the drain go on.
+    /// The faults that end by themselves or do not block the drain.
     fn transient(random: &mut Random) -> [Self; 7] {
         [
             Self::SlowBudgets(1 + random.below(8)),
@@ -170,11 +171,11 @@ impl WorkloadFault {
         ]
     }
 
-    /// Some of them, by chance.
+    /// A random selection of faults.
     pub fn draw(random: &mut Random) -> Vec<Self> {
         let all = Self::transient(random);
         let mut drawn: Vec<Self> = all.into_iter().filter(|_| random.chance(400)).collect();
-        // What never ends is there now and then, and ends the run at its deadline.
+        // Endless faults are rare. They end the run at its deadline.
         for endless in Self::ENDLESS {
             if random.chance(60) {
                 drawn.push(endless);
@@ -184,7 +185,7 @@ impl WorkloadFault {
     }
 }
 
-/// Of a trouble that passes and one of the same pods that never ends only the latter is there.
+/// Removes each transient fault that has an endless counterpart on the same pods.
 pub fn distinct(mut drawn: Vec<WorkloadFault>) -> Vec<WorkloadFault> {
     let endless: Vec<WorkloadFault> = drawn.iter().copied().filter(|one| one.is_endless()).collect();
     let same =
@@ -193,8 +194,7 @@ pub fn distinct(mut drawn: Vec<WorkloadFault>) -> Vec<WorkloadFault> {
     drawn
 }
 
-/// How often each kind of trouble was hit, with what made the drain hard: it was if the service asked for such a pod's
-/// eviction, or for any where it slows all.
+/// Adds the hits of workload faults to `others`. A hit is a request by maint to evict an affected pod.
 pub(crate) fn count_hits(
     workload_faults: &[WorkloadFault],
     history: &History,
@@ -202,7 +202,7 @@ pub(crate) fn count_hits(
 ) -> BTreeMap<FaultKind, u64> {
     let mut found = others.clone();
     let arrived = |step: &&Step| step.subresource == "eviction" && step.client.starts_with("maint") && step.code != 0;
-    // A namespace counts when it ends.
+    // `EndingNamespace` is counted when the namespace starts terminating.
     for fault in workload_faults.iter().filter(|one| **one != WorkloadFault::EndingNamespace) {
         let concerns = |step: &&Step| fault.pods().is_none_or(|pods| step.name.starts_with(pods));
         let count = history.steps.iter().filter(arrived).filter(concerns).count();
@@ -213,7 +213,7 @@ pub(crate) fn count_hits(
     found
 }
 
-/// What ends the troubles that nobody else ends: the webhook is gone, the namespace's objects are deleted.
+/// Ends the faults that do not end by themselves: removes the webhook and deletes the terminating namespace's objects.
 pub fn clear(inner: &mut Inner, now: Timestamp) {
     inner.store.webhooks.remove("drain.example.com");
     let Some(kind) = inner.store.kinds().find("", "v1", "pods").cloned() else { return };
@@ -221,13 +221,13 @@ pub fn clear(inner: &mut Inner, now: Timestamp) {
     let key = ObjectKey::pod("leaving", "leaving-0");
     if inner.store.object(&key).is_some() {
         let context = crate::apiserver::Context::new(now, "namespace-controller");
-        // It may be ending already.
+        // The pod may already be terminating.
         let _ended =
             inner.store.delete(&kind, "leaving", "leaving-0", &crate::apiserver::DeleteOptions::default(), &context);
     }
 }
 
-/// The namespace begins to end; nothing can be created in it from now on.
+/// Marks the namespace as terminating, so that nothing can be created in it.
 pub fn terminate_namespace(inner: &mut Inner, now: Timestamp) {
     inner.store.edit(&ObjectKey::new("", "namespaces", "", "leaving"), |namespace| {
         let at = json!(crate::apiserver::object::seconds(now));
@@ -262,7 +262,8 @@ fn budget(name: &str, spec: &Value) -> Value {
         "metadata": {"name": name, "namespace": "default"}, "spec": spec})
 }
 
-/// Three instances, the primary on the target: a budget holds it for as long as it is that, another keeps one replica.
+/// Creates three instances with the primary on the target. One budget protects the primary, and another keeps one
+/// replica.
 fn primary(inner: &mut Inner, now: Timestamp, after: u64) {
     let mut database = set("StatefulSet", "db", "default", 3, &template("db", &json!({}), &[], false));
     database["metadata"]["uid"] = json!("db");

@@ -1,6 +1,5 @@
-//! Chance over a night with kured: its flags, its lock, its process, its question, the replicas, API servers, and people.
-//! A seed draws which kinds of trouble there are at all, and when each comes. Then everything heals, and people take back
-//! what they did.
+//! Random simulations with kured. Faults affect its flags, lock, process and queries, the replicas, the API servers and
+//! user actions. The seed determines which faults are enabled and when they occur. All faults are then reverted.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,34 +11,34 @@ use crate::random::Random;
 use crate::scenarios::inject::kured::initial_lock;
 use crate::scenarios::{Plan, Setup};
 
-/// What a seed draws.
+/// The parameters derived from a seed.
 pub struct Chaos {
     /// kured's flags.
     pub flags: Flags,
-    /// What the lock says before the night begins.
+    /// The initial value of kured's lock.
     pub lock: Option<&'static str>,
-    /// Whether somebody tidies kured's lock in the end.
+    /// Whether a user cleans up kured's lock at the end.
     pub cleans_lock: bool,
-    /// Seed, faults of requests, and how long chance reigns.
+    /// The seed, the request faults and how long faults are injected.
     pub plan: Plan,
 }
 
 impl Chaos {
-    /// The night of a seed.
+    /// Derives the parameters from a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00c0_ffee);
         let mut one_of = |count: usize| usize::try_from(random.below(count as u64)).unwrap_or(0);
         let mut flags = defaults::flags();
         let seconds = Duration::from_secs;
-        // One in ten has a period that is too long for a hand-over: it never begins, and says so.
+        // One in ten periods is too long for a hand-over. The run then never starts and reports why.
         flags.period = [20, 30, 45, 60, 60, 60, 60, 75, 75, 300].map(seconds)[one_of(10)];
         flags.drain_delay = [0, 0, 0, 10].map(seconds)[one_of(4)];
         flags.concurrency = [1, 1, 1, 2][one_of(4)];
         flags.lock_ttl = [0, 0, 0, 0, 90, 1800].map(seconds)[one_of(6)];
         flags.annotate_nodes = one_of(5) > 0;
         let lock = initial_lock(one_of(12));
-        // About a third of all kinds; oftener those that need a go in the midst of trouble.
+        // Enable about a third of the kinds. Those that need a grant while faults are active are twice as likely.
         let thirds = |kind| if matches!(kind, FaultKind::LockWrite | FaultKind::KillHolder) { 2 } else { 1 };
         let events = Family::Kured.events().into_iter().filter(|kind| one_of(3) < thirds(*kind)).collect();
         let cleans_lock = one_of(2) == 0;
@@ -48,14 +47,14 @@ impl Chaos {
         Self { flags, lock, cleans_lock, plan: Plan { seed, chances, chaos, events, ..Plan::default() } }
     }
 
-    /// The kinds of trouble that the night can have.
+    /// The enabled fault kinds.
     #[must_use]
     pub fn faults(&self) -> BTreeSet<FaultKind> {
         let requests = FaultKind::ALL.iter().filter(|kind| self.plan.chances.get(**kind) > 0);
         self.plan.events.iter().chain(requests).copied().chain(self.lock.map(|_| FaultKind::LockBefore)).collect()
     }
 
-    /// The same night with these kinds of trouble alone.
+    /// The same simulation with only these fault kinds.
     #[must_use]
     pub fn only(mut self, kinds: &BTreeSet<FaultKind>) -> Self {
         self.plan.events.retain(|kind| kinds.contains(kind));
@@ -64,7 +63,7 @@ impl Chaos {
         self
     }
 
-    /// What the night begins with.
+    /// The initial state of the simulation.
     #[must_use]
     pub fn setup(&self) -> Setup<'_> {
         super::setup(&self.plan, self.flags.clone(), &NODES, |inner, _| {

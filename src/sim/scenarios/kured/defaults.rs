@@ -1,4 +1,4 @@
-//! kured as nights have it, rightly configured, and the settings of the service beside it.
+//! A correct kured configuration and the matching maint settings.
 
 use std::time::Duration;
 
@@ -13,15 +13,15 @@ use crate::invariants::views::KURED_LOCK;
 
 /// Namespace of kured.
 const NAMESPACE: &str = "kube-system";
-/// Host and path, as `--prometheus-url` has them before the node.
+/// The part of `--prometheus-url` before the node name.
 const URL: &str = "http://maint.maint/kured/";
 /// When the window opens and closes.
 pub(super) const WINDOW: (&str, &str) = ("02:04", "02:30");
 
-/// How long a run takes as a rule.
+/// The expected duration of a run.
 const EXPECTED_SECONDS: i64 = 300;
 
-/// One minute between two looks, a drain that ends, and the question to maint.
+/// A period of one minute, a drain timeout, and maint as the Prometheus URL.
 pub(super) fn flags() -> Flags {
     Flags {
         period: Duration::from_secs(60),
@@ -32,12 +32,12 @@ pub(super) fn flags() -> Flags {
     }
 }
 
-/// Where the lock is.
+/// The DaemonSet that holds the lock.
 pub(super) fn daemon_set_key() -> ObjectKey {
     ObjectKey::new("apps", "daemonsets", NAMESPACE, objects::NAME)
 }
 
-/// The DaemonSet with the flags that the processes have.
+/// kured's DaemonSet with these flags.
 pub(super) fn daemon_set(flags: &Flags) -> Value {
     let mut args = vec![
         format!("--period={}s", flags.period.as_secs()),
@@ -56,13 +56,13 @@ pub(super) fn daemon_set(flags: &Flags) -> Value {
     }
     let version = format!("1.{}.{}", flags.version.minor, flags.version.patch);
     let mut set = objects::daemonset(Form::Manifest, NAMESPACE, &version, &args);
-    // An API server puts this on every DaemonSet (k8s.io/kubernetes pkg/apis/apps/v1/conversion.go), so that there always
-    // is a map of annotations.
+    // The API server adds this to every DaemonSet (k8s.io/kubernetes pkg/apis/apps/v1/conversion.go), so the
+    // annotations map always exists.
     object::annotate(&mut set, "deprecated.daemonset.template.generation", "1");
     set
 }
 
-/// Mode auto, a window on Mondays, as the day of every night is, for all three nodes.
+/// Auto mode with a Monday window for all three nodes. Every simulation starts on a Monday.
 pub(super) fn settings() -> Settings {
     let (start, end) = WINDOW;
     let text = format!(
@@ -70,17 +70,17 @@ pub(super) fn settings() -> Settings {
     );
     let mut settings = super::super::defaults::quick(Settings::default());
     settings.mode = Mode::Auto;
-    // A window that cannot be read is none, and the scenario does not end as it must.
+    // A parse error leaves no window, which makes the scenario fail.
     settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();
     settings.max_nodes_per_window = 3;
     settings.expected_duration_seconds = EXPECTED_SECONDS;
-    // Three periods of kured, and one more for a look that comes late.
+    // Three kured periods, plus one for a late poll.
     settings.run.handover_timeout_seconds = 240;
     settings.run.return_timeout_seconds = 300;
     settings
 }
 
-/// Writes kured's lock before the night begins.
+/// Sets the initial value of kured's lock.
 pub(crate) fn hold_lock(inner: &mut Inner, text: &str) {
     inner.store.edit(&daemon_set_key(), |set| object::annotate(set, KURED_LOCK, text));
 }

@@ -1,4 +1,4 @@
-//! What a night with kured came to, read out of its history and its last state.
+//! The result of a simulation with kured, derived from its history and final state.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ impl KuredEnd {
     }
 }
 
-/// The end of one record.
+/// The final state of one Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Run {
     /// Its node.
@@ -58,14 +58,14 @@ pub struct Run {
     pub phase: String,
     /// Its outcome.
     pub outcome: String,
-    /// What it says last.
+    /// Its last status message.
     pub message: String,
-    /// How often it was granted and taken.
+    /// How many grants kured used.
     pub grants: i64,
 }
 
 impl Run {
-    /// What a record says.
+    /// Summarizes a Maintenance.
     #[must_use]
     pub fn of(record: &Maintenance) -> Self {
         let status = record.status.clone().unwrap_or_default();
@@ -80,7 +80,7 @@ impl Run {
 }
 
 impl KuredResult {
-    /// The runs, in the order in which their records were created.
+    /// The runs, in order of creation.
     #[must_use]
     pub fn runs(&self) -> Vec<Run> {
         self.end.records.iter().map(Run::of).collect()
@@ -105,7 +105,7 @@ impl KuredResult {
         found.into_iter().map(|(_, node)| node).collect()
     }
 
-    /// What stopped runs that were in flight, each time that it changed: the record keeps the last look alone.
+    /// The findings that blocked runs in flight. They come from the history, because the status keeps only the latest.
     fn blocking_findings(&self) -> Vec<String> {
         let mut lines: Vec<String> = Vec::new();
         for step in &self.history.steps {
@@ -115,14 +115,14 @@ impl KuredResult {
                 for one in findings.into_iter().flatten().filter(|one| object::text(one, "/status") != "warn") {
                     let (name, gate) = (object::name(record), object::text(one, "/gate"));
                     let (reason, message) = (object::text(one, "/reason"), object::text(one, "/message"));
-                    lines.push(format!("{} {name} held up: {gate} {reason}: {message}", step.at));
+                    lines.push(format!("{} {name} blocked: {gate} {reason}: {message}", step.at));
                 }
             }
         }
         lines
     }
 
-    /// What a person would read of the records, the reports, and kured's logs.
+    /// A readable summary of the Maintenances, the reports and kured's logs.
     #[must_use]
     pub fn details(&self) -> String {
         let mut lines = Vec::new();
@@ -133,13 +133,13 @@ impl KuredResult {
             lines.extend(timeline_lines(&status).chain(finding_lines(&status)));
             let waits = status.outbox.iter().filter(|entry| entry.delivered_to.is_empty());
             lines.extend(waits.map(|entry| format!("not delivered: {}", entry.kind)));
-            lines.push(format!("kured {:?} asked {:?}", status.kured, record.metadata.annotations));
+            lines.push(format!("kured {:?}, annotations {:?}", status.kured, record.metadata.annotations));
         }
         lines.extend(self.blocking_findings());
         for report in &self.end.reports {
             lines.push(format!("=== {:?} {:?}", report.metadata.name, report.status));
         }
-        lines.extend(self.injected.iter().map(|(at, what)| format!("{at} befell: {what:?}")));
+        lines.extend(self.injected.iter().map(|(at, what)| format!("{at} injected: {what:?}")));
         for (node, log) in &self.end.logs {
             lines.extend(log.iter().map(|line| format!("kured {node}: {line}")));
         }
@@ -149,18 +149,18 @@ impl KuredResult {
 }
 
 impl Scenario {
-    /// What differs from what the scenario says.
+    /// How the result differs from the scenario's expectations.
     #[must_use]
     pub fn differences(&self, result: &KuredResult) -> Vec<String> {
         let mut found = Vec::new();
         let mut differ = |what: &str, actual: String, expected: String| {
             if actual != expected {
-                found.push(format!("{what}: {actual}, wanted {expected}"));
+                found.push(format!("{what}: expected {expected}, found {actual}"));
             }
         };
         let mut ends: Vec<(String, String, String)> =
             result.runs().into_iter().map(|run| (run.node, run.phase, run.outcome)).collect();
-        // By node, and of one node by creation.
+        // The sort is stable, so each node's runs stay in order of creation.
         ends.sort_by(|a, b| a.0.cmp(&b.0));
         let expected: Vec<(String, String, String)> =
             self.ends.iter().map(|(a, b, c)| ((*a).to_owned(), (*b).to_owned(), (*c).to_owned())).collect();
@@ -176,24 +176,24 @@ impl Scenario {
         differ("verdict", status.verdict.clone(), self.verdict.to_owned());
         let text = status.outbox.first().map(|entry| entry.text.clone()).unwrap_or_default();
         for part in self.report_contains {
-            differ(&format!("the report says `{part}`"), text.contains(part).to_string(), "true".to_owned());
+            differ(&format!("the report contains `{part}`"), text.contains(part).to_string(), "true".to_owned());
         }
         let lock = result.end.lock.clone().unwrap_or_default();
         let as_expected = if self.lock.is_empty() { lock.is_empty() } else { lock.contains(self.lock) };
         if !as_expected {
-            found.push(format!("the lock is `{lock}`, wanted `{}`", self.lock));
+            found.push(format!("lock: expected `{}`, found `{lock}`", self.lock));
         }
         for (what, condition) in [
-            ("it came to rest", result.finished),
+            ("the simulation came to rest", result.finished),
             (
-                "one report, delivered",
+                "exactly one report was delivered",
                 result.end.reports.len() == 1 && result.end.delivered.iter().any(|kind| kind == "report"),
             ),
-            ("only what is held is cordoned", result.end.cordoned == self.cordoned),
-            ("no invariant was broken", result.violations.is_empty()),
+            ("only the expected nodes are cordoned", result.end.cordoned == self.cordoned),
+            ("no invariant was violated", result.violations.is_empty()),
         ] {
             if !condition {
-                found.push(format!("not so: {what}"));
+                found.push(format!("check failed: {what}"));
             }
         }
         found
@@ -201,7 +201,7 @@ impl Scenario {
 }
 
 impl KuredSimulation {
-    /// Nothing is at work, all is told, and the report of the window is delivered.
+    /// Whether no run is in flight and all notifications, including the window report, are delivered.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
         let delivered =
@@ -226,7 +226,7 @@ impl KuredSimulation {
 }
 
 impl KuredSimulation {
-    /// Whether a record that is over is kept because a lock cannot be read.
+    /// Whether a finished run keeps its finalizer because kured's lock is unreadable.
     fn is_blocked_by_unreadable_lock(&self, record: &Maintenance) -> bool {
         let says = record.status.as_ref().is_some_and(|status| status.message.contains(LOCK_NOT_KNOWN));
         says && self.lock().is_some_and(|text| is_garbage(&text))
@@ -240,7 +240,7 @@ pub fn has_maint_lock(text: &str) -> bool {
     locks(&daemon_set).iter().any(|entry| entry.get("maint").is_some())
 }
 
-/// How often something appeared in the status of a record.
+/// How many times a field of a Maintenance went from unset to set.
 fn times_set(history: &History, pointer: &str) -> usize {
     let is_set = |record: &Value| record.pointer(pointer).is_some_and(|value| !value.is_null());
     let changes = history.steps.iter().flat_map(|step| &step.changes);

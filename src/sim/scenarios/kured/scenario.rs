@@ -1,4 +1,4 @@
-//! The scenarios: who wants a reboot, what goes wrong, and what must come of it.
+//! The scenarios with kured: which nodes request a reboot, which faults occur, and the expected result.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -30,36 +30,36 @@ pub struct Scenario {
     pub name: &'static str,
     /// Changes kured's flags.
     pub flags: fn(&mut Flags),
-    /// Changes the cluster before the night begins.
+    /// Changes the cluster before the simulation starts.
     pub prepare: fn(&mut Inner, Timestamp),
-    /// The nodes that the replicas' pods begin on; none where they run outside the cluster.
+    /// The nodes that the replicas' pods start on. `None` runs the replicas outside the cluster.
     pub replica_nodes: Option<[&'static str; 2]>,
     /// Changes the settings of the service.
     pub configure: fn(&mut Settings),
-    /// The nodes whose sentinel is there from the beginning.
+    /// The nodes whose sentinel exists from the start.
     pub sentinels: &'static [&'static str],
-    /// What people and the outside do.
+    /// The user actions and external events.
     pub(crate) script: Script,
-    /// Node, phase and outcome of each record, by node and then by creation.
+    /// The node, phase and outcome of each Maintenance, sorted by node and then by creation.
     pub ends: &'static [(&'static str, &'static str, &'static str)],
-    /// The nodes that runs began with, in order; none where chance decides it.
+    /// The order in which runs start on the nodes. `None` if it is random.
     pub order: Option<&'static [&'static str]>,
     /// How often each node boots.
     pub boots: [usize; 3],
-    /// Grants that were given, and those that were taken back.
+    /// The numbers of issued and withdrawn grants.
     pub grants: (usize, usize),
     /// The report's verdict.
     pub verdict: &'static str,
-    /// What the report's message says.
+    /// Substrings that the report must contain.
     pub report_contains: &'static [&'static str],
-    /// kured's lock at the end, as a part of its text; empty for none.
+    /// A substring of kured's final lock. Empty if there must be no lock.
     pub lock: &'static str,
     /// Nodes that are cordoned at the end.
     pub cordoned: &'static [&'static str],
 }
 
 impl Scenario {
-    /// What the night begins with.
+    /// The initial state of the simulation.
     #[must_use]
     pub fn setup(&self, plan: &Plan) -> Setup<'_> {
         let mut flags = super::defaults::flags();
@@ -70,12 +70,12 @@ impl Scenario {
         setup
     }
 
-    /// Plays until the night is at rest.
+    /// Runs the script and waits until the simulation is at rest.
     pub async fn run_script(&self, sim: &KuredSimulation) {
         sim.settle_after((self.script)(sim)).await;
     }
 
-    /// The scenario of a name.
+    /// Finds a scenario by name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         SCENARIOS.iter().find(|scenario| scenario.name == name)
@@ -85,7 +85,7 @@ impl Scenario {
 const ALL_VERIFIED: &[(&str, &str, &str)] =
     &[("n1", "Succeeded", "Proven"), ("n2", "Succeeded", "Proven"), ("n3", "Succeeded", "Proven")];
 
-/// A night in which all goes well.
+/// The base scenario, in which every run succeeds.
 pub(crate) const SUCCESS: Scenario = Scenario {
     name: "",
     flags: |_| {},
@@ -99,12 +99,12 @@ pub(crate) const SUCCESS: Scenario = Scenario {
     boots: [1, 1, 1],
     grants: (3, 0),
     verdict: "done",
-    report_contains: &["3 nodes maintained and proven"],
+    report_contains: &["3 nodes maintained and verified"],
     lock: "",
     cordoned: &[],
 };
 
-/// What is left of a night in which nobody may go.
+/// The base scenario in which every node is blocked.
 pub(crate) const ALL_BLOCKED: Scenario = Scenario {
     ends: &[("n1", "Pending", ""), ("n2", "Pending", ""), ("n3", "Pending", "")],
     order: Some(&[]),
@@ -115,7 +115,7 @@ pub(crate) const ALL_BLOCKED: Scenario = Scenario {
     ..SUCCESS
 };
 
-/// A drain that does not begin at once, so that something may come between the lock and its end.
+/// Delays the drain, so that an event can occur while kured holds the lock.
 const fn delay_drain(flags: &mut Flags) {
     flags.drain_delay = Duration::from_secs(10);
 }
@@ -128,10 +128,10 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "observe",
         configure: |settings| settings.mode = Mode::Observe,
         verdict: "observed",
-        report_contains: &["mode observe keeps kured waiting since", "would have begun with n1, n3, n2"],
+        report_contains: &["observe mode has blocked kured since", "would have started n1, n3, n2"],
         ..ALL_BLOCKED
     },
-    // A volume whose only copy is on n2 stops that node alone; one that rebuilds stops everybody, see the next.
+    // A volume whose only replica is on n2 blocks only that node. A rebuilding volume blocks all nodes.
     Scenario {
         name: "last-copy-on-n2",
         prepare: |inner, now| seed(inner, fixture::volume("sole", &["n2"], now), now),
@@ -139,7 +139,7 @@ pub const SCENARIOS: &[Scenario] = &[
         boots: [1, 0, 1],
         grants: (2, 0),
         verdict: "waiting",
-        report_contains: &["2 nodes maintained and proven", "1 node waiting (n2)", "sole"],
+        report_contains: &["2 nodes maintained and verified", "1 node waiting (n2)", "sole"],
         ..SUCCESS
     },
     Scenario {
@@ -187,7 +187,7 @@ pub const SCENARIOS: &[Scenario] = &[
         grants: (2, 1),
         ..ONE_NODE
     },
-    // kured heard go, and its lock comes 45 s later: the gate that fails meanwhile has us take the lock first.
+    // kured is granted, but its lock write takes 45s. A gate fails meanwhile, so maint takes the lock first.
     Scenario {
         name: "withdrawn-under-way",
         sentinels: &["n1"],
@@ -198,7 +198,7 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "wiped-while-down",
         script: |sim| Box::pin(wiped_while_down(sim)),
-        // Its Node still says Ready then.
+        // The Node is still Ready at that time.
         grants: (3, 1),
         ..SUCCESS
     },
@@ -233,7 +233,7 @@ pub const SCENARIOS: &[Scenario] = &[
         ..ALL_BLOCKED
     },
     Scenario { name: "concurrency-2", flags: |flags| flags.concurrency = 2, lock: r#""locks":[]"#, ..SUCCESS },
-    // The lock is written, then the process dies: the next one takes that for its return.
+    // kured dies after it writes the lock. The next process assumes that the node has rebooted.
     Scenario {
         name: "kured-restarts",
         sentinels: &["n1"],
@@ -254,8 +254,8 @@ pub const SCENARIOS: &[Scenario] = &[
             ("n3", "Cancelled", "Superseded"),
             ("n3", "Succeeded", "Proven"),
         ],
-        // His run began before the window did, and is none of it.
-        report_contains: &["2 nodes maintained and proven (n1, n2)"],
+        // The user's run started before the window, so the report omits it.
+        report_contains: &["2 nodes maintained and verified (n1, n2)"],
         ..SUCCESS
     },
     Scenario { name: "leader-on-n1", replica_nodes: Some(["n1", "n2"]), ..SUCCESS },
@@ -266,11 +266,11 @@ const ONE_NODE: Scenario = Scenario {
     order: Some(&["n1"]),
     boots: [1, 0, 0],
     grants: (1, 0),
-    report_contains: &["1 node maintained and proven (n1)"],
+    report_contains: &["1 node maintained and verified (n1)"],
     ..SUCCESS
 };
 
-/// A lock whose holder is no node of the cluster.
+/// A lock held by a node that does not exist.
 pub(crate) const GHOST: &str =
     r#"{"nodeID":"n9","metadata":{"unschedulable":false},"created":"2026-11-29T02:00:00Z","TTL":0}"#;
 const FOREIGN: &str = r#"{"nodeID":"n3","metadata":{"unschedulable":false},"created":"2026-11-30T01:00:00Z","TTL":0}"#;
@@ -285,7 +285,7 @@ pub(crate) fn longhorn(resource: &str, name: &str) -> ObjectKey {
     ObjectKey::new("longhorn.io", resource, fixture::LONGHORN_NAMESPACE, name)
 }
 
-/// The copy of a volume on n2 is being rebuilt, and stays so.
+/// Makes the volume replica on n2 rebuild indefinitely.
 pub(crate) fn rebuilding(inner: &mut Inner, _: Timestamp) {
     inner.store.edit(&longhorn("volumes", "data"), |volume| volume["status"]["robustness"] = json!("degraded"));
     inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
@@ -295,7 +295,7 @@ pub(crate) fn rebuilding(inner: &mut Inner, _: Timestamp) {
     });
 }
 
-/// A volume away from n1 is degraded, or whole again.
+/// Sets the robustness of a volume that is not on n1.
 fn set_robustness(sim: &KuredSimulation, robustness: &str) {
     sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("volumes", "logs"), |volume| volume["status"]["robustness"] = json!(robustness));
@@ -311,17 +311,16 @@ fn is_closing(sim: &KuredSimulation, node: &str) -> bool {
     status.and_then(|status| status.kured).is_some_and(|kured| kured.closing.is_some())
 }
 
-/// A pod that no budget lets go appears on n1 once kured has its lock, when nothing can be undone any more.
+/// Adds a pod that cannot be evicted to n1 after kured takes the lock, when a rollback is no longer possible.
 async fn drain_fails(sim: &KuredSimulation) {
     sim.until(|sim| sim.lock_names("n1")).await;
     add_blocked_pod(sim, "stubborn", "n1");
-    // It goes by itself later, so that only the drain was hit by it.
+    // Remove the pod again, so that it affects only the drain.
     sim.until(|sim| sim.record("n1").is_some_and(|record| super::end::Run::of(&record).phase == "Failed")).await;
     sim.base.with(|_, inner, _| inner.store.remove(&ObjectKey::pod("default", "stubborn")));
 }
 
-/// After the start-up of n3's kured, which would take it for its own return, and before the window opens.
-/// The receiver of the messages is away until all nodes are proven.
+/// The notification receiver is down until all nodes are verified.
 async fn receiver_down(sim: &KuredSimulation) {
     sim.base.mail.set_down(true);
     let verified =
@@ -331,6 +330,7 @@ async fn receiver_down(sim: &KuredSimulation) {
 }
 
 async fn foreign_holder(sim: &KuredSimulation) {
+    // Wait until n3's kured has started, or it would treat the lock as its own. The window is not open yet.
     sleep(Duration::from_secs(100)).await;
     sim.write_lock("somebody", Some(FOREIGN));
 }
@@ -350,7 +350,7 @@ async fn withdrawn(sim: &KuredSimulation) {
 }
 
 async fn withdrawn_during_lock_write(sim: &KuredSimulation) {
-    // Its first write is the annotation, the second one is the lock.
+    // kured's first write is the annotation, and its second is the lock.
     sim.base.cluster.lock().faults.on_write("kured-n1", 2, Fault::Delay(Duration::from_secs(45)));
     sim.until(|sim| is_granted(sim, "n1")).await;
     sim.until(|sim| sim.base.cluster.lock().faults.writes("kured-n1") > 1).await;
@@ -374,7 +374,7 @@ fn kured_restarts(sim: &KuredSimulation) {
     sim.base.cluster.lock().faults.on_write("kured-n1", 2, Fault::StopUnanswered);
 }
 
-/// A person asks for n3 while its wish waits for the window, as `maint reboot` does it.
+/// A user requests n3, as `maint reboot` does, while kured's request waits for the window.
 async fn superseded(sim: &KuredSimulation) {
     sim.until(|sim| sim.record("n3").is_some()).await;
     let Some(pending) = sim.record("n3") else { return };

@@ -1,4 +1,4 @@
-//! The person on duty: asks for the nodes, and when trouble is over does what a runbook would say, and no more.
+//! The on-call user, who requests the nodes and, after the faults stop, follows the runbook and nothing else.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -16,20 +16,20 @@ use crate::scenarios::{Person, Simulation};
 
 /// How long k3s takes to start again.
 pub(crate) const RESTART: Duration = Duration::from_secs(15);
-/// How long a held run is left to heal by itself.
+/// How long a Held run is given to resolve by itself.
 const HELD_GRACE_PERIOD: jiff::SignedDuration = jiff::SignedDuration::from_secs(30);
 
 pub(super) struct OnCall<'a> {
     sim: &'a Simulation,
     shape: &'a Shape,
     person: Person<'a>,
-    /// Whether the nodes are still left to their annotations.
+    /// Whether reboots are still requested by annotation.
     unattended: bool,
     requests: usize,
 }
 
 impl<'a> OnCall<'a> {
-    /// Annotates the nodes where they are wished for so.
+    /// Annotates the nodes if the shape requests reboots by annotation.
     pub(super) fn start(sim: &'a Simulation, shape: &'a Shape) -> Self {
         let unattended = shape.method == RequestMethod::Annotation;
         let duty = Self { sim, shape, person: Person::new(sim, "person"), unattended, requests: 0 };
@@ -37,7 +37,7 @@ impl<'a> OnCall<'a> {
         duty
     }
 
-    /// Goes from node to node, whatever happens.
+    /// Requests one node after another, ignoring faults.
     pub(super) async fn work(&mut self) -> Infallible {
         loop {
             self.advance().await;
@@ -45,13 +45,13 @@ impl<'a> OnCall<'a> {
         }
     }
 
-    /// The same until all is done, with an eye on what waits for a person.
+    /// Continues until everything is done, and handles runs that need operator action.
     pub(super) async fn recover(&mut self) {
         while next_requested(self.shape, &records(self.sim)).is_some()
             || !end::unfinished(self.sim, self.shape).is_empty()
         {
             let records = records(self.sim);
-            // After a run that went wrong the window begins no other, and a wish may have gone with its record.
+            // After a failed run the window starts no other, and a request may have been deleted with its Maintenance.
             let went_wrong = |record: &Value| {
                 matches!(phase(record), "Held" | "Failed" | "Cancelled") || is_blocked(record, "/gate", "window")
             };
@@ -88,7 +88,7 @@ impl<'a> OnCall<'a> {
         }
     }
 
-    /// Nothing moves a pod that runs: of two on one node, one is deleted.
+    /// Running pods are never rescheduled, so delete one of two CoreDNS pods that share a node.
     async fn spread_dns(&self) {
         let pods: Vec<_> = self.sim.cluster.lock().store.all("", "pods").cloned().collect();
         let dns = pods.iter().filter(|pod| label(pod, "k8s-app") == Some("kube-dns") && object::is_true(pod, "Ready"));
@@ -99,7 +99,7 @@ impl<'a> OnCall<'a> {
         }
     }
 
-    /// Restarts k3s where a record says go, and asks for the next node when nothing is at work.
+    /// Restarts k3s when a run has committed, and requests the next node when no run is active.
     async fn advance(&mut self) {
         let records = records(self.sim);
         let restarts = self.shape.method == RequestMethod::Restart;
@@ -124,7 +124,7 @@ impl<'a> OnCall<'a> {
         }
     }
 
-    /// Sets the annotation of all nodes that are wanted, or takes it off.
+    /// Sets or removes the reboot annotation on all requested nodes.
     fn annotate(&self) {
         let change = |node: &mut Value| {
             let annotations = object::map(&mut node["metadata"], "annotations");
@@ -140,7 +140,7 @@ impl<'a> OnCall<'a> {
     }
 }
 
-/// Whether a record says that it is blocked, by a finding with this in a field.
+/// Whether a Maintenance has a blocking finding with this field value.
 fn is_blocked(record: &Value, field: &str, value: &str) -> bool {
     let mut findings = record.at("/status/findings").and_then(Value::as_array).into_iter().flatten();
     findings.any(|one| object::text(one, field) == value && object::text(one, "/status") == "block")

@@ -1,4 +1,4 @@
-//! What a round came to.
+//! The result of a round.
 
 use serde_json::Value;
 
@@ -46,7 +46,7 @@ fn undelivered(history: &History) -> Vec<String> {
     deleted
         .flat_map(|record| list(record, "/status/outbox"))
         .filter(|entry| !history.notifications.iter().any(|(id, _)| id == object::text(entry, "/id")))
-        .map(|entry| format!("nobody was told: {}", object::text(entry, "/text")))
+        .map(|entry| format!("notification was not delivered: {}", object::text(entry, "/text")))
         .collect()
 }
 
@@ -57,11 +57,11 @@ impl RoundResult {
         last_states(&self.history).into_iter().map(end_of).collect()
     }
 
-    /// What a person would read of the records, and what befell them, by time.
+    /// A readable timeline of the Maintenances and the injected faults.
     #[must_use]
     pub fn details(&self) -> String {
         let injected =
-            self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("befell: {}", kind.name())));
+            self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("injected: {}", kind.name())));
         let (mut lines, mut ends): (Vec<_>, _) = (injected.collect(), Vec::new());
         for record in last_states(&self.history) {
             let name = object::name(record);
@@ -85,7 +85,7 @@ fn list<'a>(record: &'a Value, pointer: &str) -> &'a [Value] {
     record.at(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// What keeps a round from being over: a wish, a run, something of ours, or something that is not whole.
+/// What keeps a round from finishing: open requests, active runs, leftovers of maint, and unhealthy objects.
 pub(super) fn unfinished(sim: &Simulation, shape: &Shape) -> Vec<String> {
     let records = records(sim);
     let mut left: Vec<String> =
@@ -99,21 +99,21 @@ pub(super) fn unfinished(sim: &Simulation, shape: &Shape) -> Vec<String> {
     left.extend(unverified(sim));
     sim.with(|world, inner, _| {
         let marked = inner.store.all("", "nodes").filter(|node| is_cordoned(node) || owner(node).is_some());
-        left.extend(marked.map(|node| format!("node {} is not given back", object::name(node))));
+        left.extend(marked.map(|node| format!("node {} is still cordoned or owned by a run", object::name(node))));
         let pods = inner.store.all("", "pods");
         let odd = pods.filter(|pod| !object::is_true(pod, "Ready") || object::namespace(pod) == ACTION_NAMESPACE);
-        left.extend(odd.map(|pod| format!("pod {} is left over, or not Ready", object::name(pod))));
+        left.extend(odd.map(|pod| format!("pod {} is left over or not Ready", object::name(pod))));
         let volumes = world.longhorn().into_iter().flat_map(|longhorn| &longhorn.volumes);
         left.extend(
             volumes
                 .filter(|(_, volume)| !volume.is_fully_replicated())
-                .map(|(name, _)| format!("volume {name} is not whole")),
+                .map(|(name, _)| format!("volume {name} is not healthy")),
         );
     });
     left
 }
 
-/// Boots without their proof, and post-checks or sweeps that are not clear and told.
+/// Unverified boots, and post-checks or sweeps that are not clear or not yet notified.
 pub(super) fn unverified(sim: &Simulation) -> Vec<String> {
     let inner = sim.cluster.lock();
     let is_verified = |node: &Value| {
@@ -126,5 +126,5 @@ pub(super) fn unverified(sim: &Simulation) -> Vec<String> {
             && !(notified && object::text(report, "/status/verdict") == "clear")
     });
     let open = open.map(|report| format!("a report is not at rest: {}", object::text(report, "/status/message")));
-    nodes.map(|node| format!("node {} is not proven", object::name(node))).chain(open).collect()
+    nodes.map(|node| format!("node {} is not verified", object::name(node))).chain(open).collect()
 }

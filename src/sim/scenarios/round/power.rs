@@ -1,4 +1,4 @@
-//! The whole cluster goes off and on, with nobody asking for anything: what the service proves, tells and writes.
+//! Tests what maint verifies, notifies and writes when the whole cluster is power-cycled without a request.
 
 use std::collections::BTreeSet;
 
@@ -17,13 +17,13 @@ use crate::scenarios::{Person, REPLICAS, start_time};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Plays a script once the service has adopted the cluster; no invariant may break, and the script must end.
+/// Runs a script after maint has verified the cluster. The script must finish, and no invariant may be violated.
 fn run_script(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
     let shape = Shape { requested: Vec::new(), strict: false, ..Shape::tight() };
     let (plan, mut ended) = (Plan { seed: 1, ..Plan::default() }, false);
     let round = crate::sample::block_on(run_with_script(transport, &shape, &plan, async |sim| {
         wait_until_verified(sim).await;
-        assert_eq!(sim.mail.kinds(), ["post-check"], "the first day is one post-check");
+        assert_eq!(sim.mail.kinds(), ["post-check"], "the first start causes one post-check");
         script(sim).await;
         ended = true;
     }));
@@ -50,7 +50,7 @@ async fn wait_until_verified(sim: &Simulation) {
     }
 }
 
-/// Waits for the verdict of the report after that of the first day.
+/// Waits for the verdict of the second report. The first is the initial post-check.
 async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingRecord>) {
     loop {
         if let Some((verdict, report)) = reports(sim).get(1).and_then(|one| Some((verdict_of(one)?, one.clone()))) {
@@ -60,7 +60,7 @@ async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingRecord>) {
     }
 }
 
-/// All that the service wrote is its own, and of nodes only the proof.
+/// Asserts that maint wrote only its own objects and the verification annotation of nodes.
 fn assert_nothing_was_touched(round: &RoundResult) {
     let by_maint = round.history.steps.iter().filter(|step| REPLICAS.contains(&step.client.as_str()));
     let writes: Vec<_> = by_maint.filter(|step| !step.changes.is_empty()).collect();
@@ -94,7 +94,7 @@ fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
         });
         assert_nothing_was_touched(&round);
         assert!(
-            round.history.notifications[1].1.starts_with("post-check (every node booted): all is whole"),
+            round.history.notifications[1].1.starts_with("post-check (every node booted): all checks passed"),
             "{:?}",
             round.history.notifications
         );
@@ -105,7 +105,7 @@ fn seed(inner: &mut Inner, object: Value) {
     inner.store.seed(object, start_time()).expect("it is new");
 }
 
-/// A DaemonSet whose pods do not get Ready in this night.
+/// Creates a DaemonSet whose pods never become Ready in the simulation.
 fn stuck(inner: &mut Inner, name: &str) {
     let labels = json!({"k8s-app": name});
     let pod = json!({"metadata": {"labels": labels, "annotations": {START_ANNOTATION: "9000"}},
@@ -121,7 +121,7 @@ fn edit(inner: &mut Inner, key: &ObjectKey, change: fn(&mut Value)) {
     assert!(inner.store.edit(key, change), "{key:?}");
 }
 
-/// The line that must come first, and what is left wrong at power-on.
+/// The gate that must be reported first, and the fault that remains after power-on.
 #[rustfmt::skip]
 const REMAINING_FAULTS: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] = &[
     ("nodes-ready", |world, inner, now| world.power_off(inner, "n3", now)),
@@ -158,7 +158,7 @@ fn remaining_fault_fails_the_post_check_and_is_reported_first() {
             let (verdict, findings) = verdict(sim).await;
             firsts.push((verdict.exit_code(), findings[0].gate.clone()));
             sleep(3 * MINUTE).await;
-            assert_eq!(sim.mail.kinds(), ["post-check"; 2], "{id} is told once");
+            assert_eq!(sim.mail.kinds(), ["post-check"; 2], "{id} is notified once");
             Person::new(sim, "person").set_cordon("n3", false).await;
         });
         assert_nothing_was_touched(&round);
@@ -167,7 +167,7 @@ fn remaining_fault_fails_the_post_check_and_is_reported_first() {
     println!("figure power_cycle.faults.simulated {} faults", firsts.len());
 }
 
-/// No gate of a start asks for another node's DaemonSets: only the post-check stands in the way.
+/// No start gate checks another node's DaemonSets, so only the post-check blocks the run.
 #[test]
 fn failed_post_check_blocks_runs() {
     run_script(Transport::Typed, async |sim| {
@@ -181,7 +181,11 @@ fn failed_post_check_blocks_runs() {
         sim.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "daemonsets", "kube-system", "exporter")));
         sim.until(|_| false).await;
         sleep(3 * MINUTE).await;
-        assert_eq!((sim.phase().as_str(), reports(sim).len()), ("Succeeded", 2), "a run's reboot needs none");
+        assert_eq!(
+            (sim.phase().as_str(), reports(sim).len()),
+            ("Succeeded", 2),
+            "a reboot by a run needs no post-check"
+        );
     });
 }
 

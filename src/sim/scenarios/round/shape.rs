@@ -1,4 +1,4 @@
-//! What a seed draws before any trouble: the cluster, the settings of the service, and the wishes.
+//! The fault-free parameters of a round: the cluster, maint's settings and the requests.
 
 use std::time::Duration;
 
@@ -21,45 +21,45 @@ const SERVERS: usize = 3;
 /// The database.
 const DATABASE: &str = "db";
 
-/// How the nodes are asked for.
+/// How maintenance is requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequestMethod {
-    /// By their annotation, all at once and unattended.
+    /// By node annotation, unattended and for all nodes at once.
     Annotation,
-    /// By a person, one reboot after the other.
+    /// By a user, one reboot at a time.
     Reboot,
-    /// By a person who restarts k3s on one after the other.
+    /// By a user who restarts k3s on one node at a time.
     Restart,
 }
 
-/// A cluster, and what is wanted of it.
+/// A cluster and the maintenance requested in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
     /// Three to five nodes.
     pub nodes: &'static [&'static str],
-    /// Those that are to be maintained.
+    /// The nodes to maintain.
     pub requested: Vec<&'static str>,
-    /// How.
+    /// How they are requested.
     pub method: RequestMethod,
-    /// Copies of each volume; each has one pod.
+    /// The replica count of each volume. One pod uses each volume.
     pub volumes: Vec<usize>,
     /// Longhorn's settings.
     pub longhorn: longhorn::Settings,
     /// Instances of the database; 0 where CloudNativePG is not installed.
     pub instances: usize,
-    /// How long a node is down: the shortest is over before anybody misses it.
+    /// How long a node is down. The shortest reboot ends before it is noticed.
     pub reboot: Duration,
     /// Each start of a server sets CoreDNS to one replica.
     pub resets_coredns: bool,
-    /// What a held run does when its node turns out whole.
+    /// What a Held run does when its node becomes healthy.
     pub when_healed: WhenHealed,
-    /// Every gate is on `require`, and alerts are asked at every moment.
+    /// Whether every gate is set to `require` and alerts are checked at every moment.
     pub strict: bool,
 }
 
 impl Shape {
-    /// The tightest cluster that still has to get through a night: three nodes that each hold a copy of every volume and an
-    /// instance of the database, so that nothing can move or heal while one is cordoned.
+    /// The most constrained cluster that must still succeed. Each of three nodes has a replica of every volume and a
+    /// database instance, so nothing can move or recover while a node is cordoned.
     #[must_use]
     pub fn tight() -> Self {
         Self {
@@ -76,7 +76,7 @@ impl Shape {
         }
     }
 
-    /// One by chance, in which every wish can come true.
+    /// A random shape in which every request can succeed.
     pub fn random(random: &mut Random) -> Self {
         let nodes = &NODES[..random.one_of([3, 3, 3, 4, 5])];
         let (first, count) = (random.one_of([0, 1, 2, 3, 4]), random.one_of([1, 1, 2, 2, 3]));
@@ -112,7 +112,7 @@ impl Shape {
         }
     }
 
-    /// The settings of the service: a window that outlasts the night.
+    /// maint's settings, with a window that outlasts the simulation.
     pub(super) fn settings(&self) -> Settings {
         let mut settings = defaults::settings(&scenario::SUCCESS);
         scenario::window(&mut settings, "01:00", "08:00");
@@ -143,7 +143,7 @@ impl Shape {
         for (index, name) in self.nodes.iter().enumerate().skip(SERVERS) {
             objects.push(fixture::node(name, &format!("10.0.0.{}", index + 1), false, &random.uuid(), now));
         }
-        // One replica and no budget, as k3s has it.
+        // One replica and no budget, as in k3s.
         let metrics = fixture::application("kube-system", METRICS_SERVER, &json!({"k8s-app": METRICS_SERVER}), 1);
         objects.extend(metrics.into_iter().take(1));
         objects.extend((0..self.volumes.len()).map(|index| user_of(&format!("data{index}"))));
@@ -167,7 +167,7 @@ impl Shape {
     }
 }
 
-/// A StatefulSet of one pod that has the volume of its name.
+/// A single-pod StatefulSet that uses the volume.
 fn user_of(volume: &str) -> Value {
     let labels = json!({"app": volume});
     json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": volume, "namespace": "default"},

@@ -1,4 +1,4 @@
-//! Rounds without trouble: no gate may wait for what the run itself keeps from happening.
+//! Rounds without faults. No gate may wait for something that the run itself prevents.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::invariants::views::{changes, is_eviction};
 use crate::random::Random;
 use crate::scenarios::start_time;
 
-/// Plays a round in which each node must be proven at the first try.
+/// Runs a round in which each node must be verified on the first attempt.
 fn undisturbed(transport: Transport, shape: &Shape) -> RoundResult {
     let round = crate::sample::block_on(simulate(transport, shape, &Plan { seed: 1, ..Plan::default() }));
     let details = round.details();
@@ -17,7 +17,7 @@ fn undisturbed(transport: Transport, shape: &Shape) -> RoundResult {
     round
 }
 
-/// All that a field of a kind ever said once the cluster was warm.
+/// All values that a field of a resource had after the warm-up.
 fn observed_values<'a>(
     round: &'a RoundResult,
     (group, resource): (&'a str, &'a str),
@@ -33,7 +33,7 @@ fn tightest_cluster_completes_unattended() {
     for transport in crate::sample::or_full(vec![Transport::Typed], vec![Transport::Typed, Transport::Api]) {
         let round = undisturbed(transport, &Shape::tight());
         assert_eq!(observed_values(&round, ("maint.dev", "maintenances"), "/spec/trigger"), ["unattended"].into());
-        // It proves something only if all that could lock it up did happen.
+        // The test is meaningful only if every possible cause of a deadlock occurred.
         let robustness = observed_values(&round, ("longhorn.io", "volumes"), "/status/robustness");
         assert_eq!(robustness, ["degraded", "healthy", "unknown"].into());
         assert!(observed_values(&round, ("postgresql.cnpg.io", "clusters"), "/status/currentPrimary").len() > 1);

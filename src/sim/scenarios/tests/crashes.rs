@@ -1,11 +1,11 @@
-//! Crash points: a replica that dies at any of its writes changes nothing about the end.
+//! Crash points: a replica that crashes at any of its writes does not change the result.
 
 use super::*;
 
-/// The three ways to die at a write.
+/// The three ways to crash at a write.
 const MODES: [Fault; 3] = [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered];
 
-/// The ways to crash at write `k`: one after the other in a sample.
+/// The crash modes for write `k`. A sample rotates through them.
 fn modes(k: u64) -> impl Iterator<Item = Fault> {
     (0..).zip(MODES).filter(move |(index, _)| sample::is_full() || k % 3 == *index).map(|(_, mode)| mode)
 }
@@ -15,7 +15,7 @@ fn run_scenario(scenario: &Scenario, plan: &Plan) -> SimulationResult {
     run_scenario_with(sample::or_full(Transport::Typed, Transport::Api), scenario, plan)
 }
 
-/// Crashes the leader of a scenario at every write; answers how many points there were.
+/// Crashes the leader at every write of a scenario. Returns the number of crash points.
 fn sweep(name: &str) -> u64 {
     let scenario = Scenario::named(name).expect("a scenario");
     let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
@@ -55,7 +55,7 @@ fn crash_at_any_write_does_not_change_the_result() {
     println!("figure crash_points {points} points");
 }
 
-/// The replica on the target takes an expired Lease before commit: then it puts back, and nothing is left of the run.
+/// Whether the run rolled back completely because the replica on the target took an expired Lease before the commit.
 fn was_rolled_back(result: &SimulationResult) -> bool {
     let end = &result.end;
     let left = end.unschedulable || end.finalizer || end.action_pods > 0 || end.boots > 0;

@@ -1,4 +1,4 @@
-//! How fast a drain is and what it costs in requests, on a machine that is busy: each request takes its time of it.
+//! Measures the duration and request count of a drain on a busy machine, where each request takes time.
 
 use serde_json::json;
 
@@ -7,18 +7,18 @@ use crate::cluster::{START_ANNOTATION, STOP_ANNOTATION};
 use crate::invariants::{evictions_of, views};
 use crate::scenarios::scenario::SUCCESS;
 
-/// What a request costs the machine.
+/// The processing time of a request.
 const WORK: Duration = Duration::from_millis(5);
 /// Lag of the disruption controller.
 const LAG: Duration = Duration::from_millis(100);
 
-/// One drain to be measured: pods of one ReplicaSet without a budget, and of one whose budget lets one go at a time.
+/// A drain to measure. One ReplicaSet has no budget, and the budget of the other allows one eviction at a time.
 struct Case {
     name: &'static str,
     prepare: fn(&mut Inner, Timestamp),
-    /// At most so many times the best time there could be.
+    /// The maximum ratio of the duration to the best possible duration.
     limit: f64,
-    /// At most so many requests from the first eviction to the last pod gone.
+    /// The maximum number of requests from the first eviction until the last pod is gone.
     requests: usize,
 }
 
@@ -32,7 +32,7 @@ const CASES: &[Case] = &[
     },
 ];
 
-/// Pods on the target, Ready 0.2 s after they were bound, and so long until they have ended.
+/// Creates pods on the target that are Ready 0.2s after binding and take `stop` seconds to terminate.
 fn crowd(inner: &mut Inner, now: Timestamp, (free, kept): (usize, usize), stop: &str) {
     inner.request_cost = WORK;
     for (name, count) in [("free", free), ("kept", kept)] {
@@ -67,18 +67,18 @@ fn became_ready(before: Option<&Value>, after: &Value) -> bool {
     object::is_true(after, "Ready") && before.is_none_or(|pod| !object::is_true(pod, "Ready"))
 }
 
-/// What the history says of one drain.
+/// The timestamps of one drain, taken from the history.
 #[derive(Default)]
 struct DrainTimes {
     ending: BTreeMap<String, Timestamp>,
     gone: BTreeMap<String, Timestamp>,
-    /// Replacements that are Ready, and budgets that allow again.
+    /// When replacements became Ready, and when budgets allowed an eviction again.
     ready: Vec<Timestamp>,
     allows: Vec<Timestamp>,
 }
 
 impl DrainTimes {
-    /// Of the pods that are called so.
+    /// Collects the times of the pods with this name prefix.
     fn of(history: &History, prefix: &str) -> Self {
         let mut times = Self::default();
         for step in &history.steps {
@@ -109,8 +109,8 @@ impl DrainTimes {
         times
     }
 
-    /// The best time there could be: without a budget the slowest pod's own time; with one, for each pod its own time,
-    /// its replacement's to Ready, and the controller's lag.
+    /// The best possible duration. Without a budget, it is the slowest pod's termination time. With one, it is the sum
+    /// over all pods of the termination time, the replacement's startup time and the controller's lag.
     fn limit(&self) -> f64 {
         let own = self.ending.iter().filter_map(|(name, at)| Some(seconds(*at, *self.gone.get(name)?)));
         let own: Vec<f64> = own.collect();
@@ -139,7 +139,7 @@ fn median(mut values: Vec<f64>) -> f64 {
     values.get(values.len() / 2).copied().expect("some")
 }
 
-/// When the record left Draining.
+/// When the run left Draining.
 fn drained(history: &History) -> Timestamp {
     let left = |step: &&crate::trace::Step| {
         views::changes(step, "maint.dev", "maintenances").any(|change| {
@@ -150,7 +150,7 @@ fn drained(history: &History) -> Timestamp {
     history.steps.iter().find(left).expect("it was drained").at
 }
 
-/// Requests of the service in that time, renewals of the Lease apart, by what they ask.
+/// Counts maint's requests in the interval by verb and resource, excluding Lease renewals.
 fn requests(history: &History, from: Timestamp, until: Timestamp) -> BTreeMap<String, usize> {
     let mut kinds = BTreeMap::new();
     for step in &history.steps {
@@ -196,7 +196,7 @@ fn drain_is_fast_and_makes_few_extra_requests() {
         let noticed = seconds(last, drained(&result.history));
         println!("figure drain.sim.{name}.noticed {noticed:.2} s");
         println!("{kinds:#?}");
-        assert!(noticed < 1.0, "{name}: that all were gone was seen {noticed:.2} s later");
+        assert!(noticed < 1.0, "{name}: the end of the drain was noticed after {noticed:.2}s");
         if took > best * limit || count > *most {
             wrong.push(format!("{name}: {took:.2} s, at best {best:.2} s; {count} requests"));
         }

@@ -1,4 +1,4 @@
-//! Nights whose drain is hard: each ends as it must, and chance breaks nothing.
+//! Difficult drains end as expected, also with random faults.
 
 use super::scenarios::check;
 use super::*;
@@ -6,8 +6,8 @@ use crate::batch::{end_state_failures, eviction_hot_loops};
 use crate::faults::FaultKind;
 use crate::scenarios::inject::workloads::WorkloadFault;
 
-/// Nights by chance unless more are asked for: `MAINT_SIM_DRAIN_NIGHTS=2000 cargo test --release -p maint-sim
-/// chance_over_drains -- --nocapture`.
+/// The default number of random simulations. To run more: `MAINT_SIM_DRAIN_NIGHTS=2000 cargo test --release -p
+/// maint-sim random_drains -- --nocapture`.
 const SIMULATIONS: u64 = 80;
 
 #[test]
@@ -18,7 +18,7 @@ fn difficult_drains_end_as_expected() {
     }
 }
 
-/// A lost answer holds a lane up only until the watch shows what came of it, and not for as long as a request may take.
+/// A lost response blocks a queue only until the watch shows the result, not until the request times out.
 #[test]
 fn lost_response_costs_only_seconds() {
     let result = check(Scenario::named("lost-answers").expect("a scenario"));
@@ -33,7 +33,7 @@ const WAITS: fn() -> Scenario = || Scenario {
     ..*Scenario::named("back-out").expect("a scenario")
 };
 
-/// While nothing changes a drain looks at a pace and writes nothing: no request follows the last one at once.
+/// While nothing changes, a drain polls at an interval and writes nothing.
 #[test]
 fn waiting_drain_makes_few_requests_and_no_writes() {
     const MINUTES: i64 = 8;
@@ -43,7 +43,7 @@ fn waiting_drain_makes_few_requests_and_no_writes() {
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
         entry.at.instant().expect("a time")
     };
-    // The pods that may go are gone by the second minute.
+    // The evictable pods are gone after the first minute.
     let (from, to) = (entered_at("Draining") + jiff::SignedDuration::from_mins(1), entered_at("BackingOut"));
     let to = to.min(from + jiff::SignedDuration::from_mins(MINUTES));
     assert_eq!(to.duration_since(from).as_secs(), MINUTES * 60, "{}", details(&result));
@@ -57,12 +57,12 @@ fn waiting_drain_makes_few_requests_and_no_writes() {
     let per_minute = requests / usize::try_from(MINUTES).expect("few");
     println!("figure drain.waiting.requests_per_minute {per_minute} 1/min");
     println!("figure drain.waiting.writes {writes} writes");
-    assert_eq!(evictions, 0, "what must be refused is not sent");
+    assert_eq!(evictions, 0, "evictions that would be refused are not sent");
     assert!(writes <= 2, "{writes} writes: {:#?}", steps.iter().filter(|step| step.body.is_some()).collect::<Vec<_>>());
     assert!(per_minute <= 400, "{per_minute} requests a minute");
 }
 
-/// One node's drain fails and is put back; then a person asks for another node, and that one is drained and proven.
+/// After one node's drain fails and is rolled back, a user requests another node, which is drained and verified.
 #[test]
 fn another_node_can_be_drained_after_a_failed_drain() {
     const LATER: &str = "n2-later";
@@ -95,7 +95,7 @@ fn another_node_can_be_drained_after_a_failed_drain() {
         "{}",
         details(&result)
     );
-    assert!(!result.end.unschedulable, "put back");
+    assert!(!result.end.unschedulable, "rolled back");
     let changes = result.history.steps.iter().flat_map(|step| &step.changes);
     let mut later = changes.filter(|change| change.key == key()).filter_map(|change| change.after.clone());
     let later = later.next_back().expect("the second record");
@@ -104,7 +104,7 @@ fn another_node_can_be_drained_after_a_failed_drain() {
     assert_eq!(result.violations, Vec::new());
 }
 
-/// Where two nodes may be away, two workers are drained at the same time, under budgets that both have pods of.
+/// With `max_unavailable = 2`, two workers are drained concurrently although their pods share budgets.
 #[test]
 fn drains_two_workers_concurrently() {
     const OTHER: &str = "w2-too";
@@ -151,7 +151,7 @@ fn is_finished(record: &serde_json::Value) -> bool {
     matches!(object::text(record, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
 }
 
-/// From when to when a node was drained by a run that proved it in the end.
+/// The start and end of the drain of a successful run.
 fn drain_interval(result: &SimulationResult, record: &str) -> (Timestamp, Timestamp) {
     let key = ObjectKey::new("maint.dev", "maintenances", "", record);
     let changes = result.history.steps.iter().flat_map(|step| &step.changes);
@@ -167,7 +167,7 @@ fn drain_interval(result: &SimulationResult, record: &str) -> (Timestamp, Timest
     (at("Draining"), at("Acting"))
 }
 
-/// The night of a seed: its troubles, and how likely each fault is.
+/// The scenario, workload faults and fault probabilities of a seed.
 fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
     let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00dd_ab1e);
     let names = ["drain", "drain", "drain", "back-out", "cancelled", "halted", "command", "on-hold"];
@@ -215,21 +215,20 @@ fn random_drains_violate_nothing() {
         }
     }
     println!("{ends:#?}\n{hits:#?}\n{evicted} pods evicted");
-    assert!(bad.is_empty(), "{} bad nights\n{}", bad.len(), bad.join("\n\n"));
+    assert!(bad.is_empty(), "{} simulations failed\n{}", bad.len(), bad.join("\n\n"));
     println!("figure drain.nights {simulations} nights");
     if simulations >= SIMULATIONS {
-        // Else nothing was tried.
+        // Otherwise the test exercised nothing.
         assert!(evicted > 0 && ends.contains_key("Succeeded Proven"), "{ends:?}");
         for kind in
             ["hang-after", "lose-answer", "on-an-eviction", "refuse-409", "refuse-429", "refuse-503", "refuse-504"]
         {
-            assert!(hits.contains_key(kind), "{kind} hit nobody: {hits:?}");
+            assert!(hits.contains_key(kind), "{kind} was never injected: {hits:?}");
         }
     }
 }
 
-/// Prints the night of a seed for people: `MAINT_SIM_DRAIN_SEED=17 cargo test -p maint-sim the_drain_of_a_seed --
-/// --nocapture`.
+/// Prints the simulation of a seed: `MAINT_SIM_DRAIN_SEED=17 cargo test -p maint-sim drain_seed -- --nocapture`.
 #[test]
 fn drain_seed_is_deterministic() {
     let (scenario, plan) = by_seed(env_number("MAINT_SIM_DRAIN_SEED", 1));

@@ -1,15 +1,16 @@
-//! A leader that stands still for longer than its lease, with a request on the wire, and goes on.
+//! A leader freezes for longer than its Lease with a request in flight, and then resumes.
 
 use super::*;
 use crate::trace::Step;
 
-/// Whether a step is a write of a client that arrived, other than of the Lease and of Events, which need none.
+/// Whether a step is a client's write that arrived. Writes of the Lease and of Events need no leadership and are
+/// excluded.
 fn wrote(step: &Step, client: &str) -> bool {
     let write = matches!(step.verb, "create" | "update" | "patch" | "delete");
     step.client == client && write && step.code != 0 && !matches!(step.resource.as_str(), "leases" | "events")
 }
 
-/// The old leader's writes that arrive although the new one has written already.
+/// The old leader's writes that arrive after the new leader's first write.
 fn late(result: &SimulationResult) -> Vec<&Step> {
     let steps = &result.history.steps;
     let Some(first) = steps.iter().position(|step| wrote(step, REPLICAS[1])) else { return Vec::new() };
@@ -32,12 +33,12 @@ fn resumed_old_leader_changes_nothing() {
             let late = late(&result);
             let lines: Vec<String> = late.iter().map(|step| step.line()).collect();
             let row = || format!("{name}, frozen at write {k}: late {lines:#?}\n{}", details(&result));
-            // Evictions of one batch are on the wire together; of anything else there is one.
+            // The evictions of one batch are in flight together. Other writes are sent one at a time.
             assert!(late.len() <= 1 || late.iter().all(|step| is_eviction(step)), "{}", row());
             for step in &late {
                 assert!(step.code >= 400 || is_eviction(step), "{}", row());
             }
-            // An eviction that arrives late hits a pod that was to go anyway, and nothing else is done.
+            // A late eviction affects only a pod that was to be evicted anyway.
             let other = result.violations.iter().filter(|found| !late.iter().any(|step| step.number == found.step));
             assert_eq!(other.collect::<Vec<_>>(), Vec::<&Violation>::new(), "{}", row());
             assert_eq!(result.end, baseline.end, "{}", row());
@@ -45,7 +46,7 @@ fn resumed_old_leader_changes_nothing() {
             arrived += late.len();
         }
     }
-    assert!(arrived > sample::or_full(2, 20), "requests must arrive late for this to say anything: {arrived}");
+    assert!(arrived > sample::or_full(2, 20), "too few requests arrived late for a meaningful test: {arrived}");
     println!("{arrived} requests of the old leader arrived after the new one had written");
     println!("figure sim.frozen_points {points} points");
 }

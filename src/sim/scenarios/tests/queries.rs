@@ -1,5 +1,5 @@
-//! kured's questions on an API server: fresh reads, one record of two replicas, and what a slow or absent API makes of
-//! an answer.
+//! kured's queries against an API server: fresh reads, two replicas that create one Maintenance, and a slow or
+//! unavailable API.
 
 use std::net::IpAddr;
 
@@ -19,12 +19,12 @@ use crate::typed::{ApiEndpoints, TypedCalls, TypedReader};
 /// kured's address on the node.
 const KURED: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 42, 0, 1)));
 const OTHER_CLIENT: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 42, 7, 7)));
-/// Answers are the same in both.
+/// Both transports must give the same responses.
 const TRANSPORTS: [Transport; 2] = [Transport::Api, Transport::Typed];
-/// Longer than memory serves.
+/// Longer than the cache lifetime.
 const CACHE_EXPIRY: Duration = Duration::from_secs(3);
 
-/// Nobody answers.
+/// Refuses every connection.
 struct Unreachable;
 
 impl Fetch for Unreachable {
@@ -33,7 +33,7 @@ impl Fetch for Unreachable {
     }
 }
 
-/// A process that answers.
+/// A replica that serves kured's queries.
 struct Process {
     questions: Arc<QueryHandler<ApiQueryPort<TransportReader, TransportCalls>, Unreachable>>,
     env: Env,
@@ -73,7 +73,7 @@ impl Process {
         }
     }
 
-    /// Until nothing is written any more.
+    /// Waits until all writes have finished.
     async fn settle(&self) {
         while self.env.tasks.count() > 0 {
             sleep(Duration::from_millis(5)).await;
@@ -81,7 +81,7 @@ impl Process {
     }
 }
 
-/// Three nodes and kured; `n1` is annotated by kured, as it does before it asks.
+/// Three nodes and kured, which has pods on `n1` and `n2`.
 fn cluster() -> Arc<Cluster> {
     let clock = Clock::starting_at(START.parse().expect("a time"));
     let cluster = Cluster::new(1, clock, 3);
@@ -114,7 +114,7 @@ fn record_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
 }
 
-/// Gives `n1` a go, as a leader does.
+/// Issues a grant to `n1`, as the leader does.
 fn grant(cluster: &Cluster) {
     let now = cluster.clock().now();
     let mut inner = cluster.lock();
@@ -155,7 +155,7 @@ fn run(test: impl Future<Output = ()>) {
     sample::block_on(test);
 }
 
-/// The test in each shell, in a cluster of its own.
+/// Runs the test with each transport in its own cluster.
 fn with_each_transport<T: Future<Output = ()>>(test: impl Fn(Transport) -> T) {
     for transport in TRANSPORTS {
         run(test(transport));
@@ -168,7 +168,7 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
         let cluster = cluster();
         let (one, two) = (Process::new(transport, &cluster, 0, "one"), Process::new(transport, &cluster, 1, "two"));
         let (first, second) = tokio::join!(one.query("n1", KURED), two.query("n1", KURED));
-        assert_eq!(first, "maint: n1 was heard; nothing is planned for it yet");
+        assert_eq!(first, "maint: reboot request for n1 received; no run is planned yet");
         assert_eq!(second, first);
         tokio::join!(one.settle(), two.settle());
         let created = records(&cluster);
@@ -179,15 +179,15 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
             (&created[0]["spec"]["requestedBy"], &created[0]["spec"]["action"]),
             (&json!("kured"), &json!("kured"))
         );
-        // The next question finds the wish, and says in it that kured asked.
+        // The next query finds the request and is recorded in its annotation.
         sleep(CACHE_EXPIRY).await;
-        assert_eq!(two.query("n1", KURED).await, "maint: n1 waits for its turn");
+        assert_eq!(two.query("n1", KURED).await, "maint: n1 is queued");
         two.settle().await;
         let asked: Value =
             serde_json::from_str(object::text(&records(&cluster)[0], "/metadata/annotations/maint.dev~1asked"))
                 .expect("JSON");
         assert_eq!((&asked["source"], &asked["epoch"]), (&json!("kured"), &json!(0)));
-        assert_eq!(asked["answer"], "maint: n1 waits for its turn");
+        assert_eq!(asked["answer"], "maint: n1 is queued");
     });
 }
 
@@ -199,7 +199,7 @@ fn untrusted_query_changes_nothing() {
         for _ in 0..3 {
             process.query("n1", OTHER_CLIENT).await;
             process.settle().await;
-            // kured does not run on n3, and n9 is not there.
+            // kured does not run on n3, and n9 does not exist.
             process.query("n3", KURED).await;
             process.query("n9", KURED).await;
             process.settle().await;
@@ -223,25 +223,28 @@ fn grant_reflects_the_current_cluster_state() {
         };
         let (one, two) = (Process::new(transport, &cluster, 0, "one"), Process::new(transport, &cluster, 1, "two"));
         assert_eq!(one.query("n1", KURED).await, "go");
-        assert_eq!(two.query("n1", OTHER_CLIENT).await, "go", "whoever asks");
-        // kured took its lock: from then on it is a no on every replica, and garbage is one too.
+        assert_eq!(two.query("n1", OTHER_CLIENT).await, "go", "for any client");
+        // Once kured holds its lock, every replica denies. An invalid lock also causes a denial.
         set(r#"{"nodeID":"n1","metadata":{"unschedulable":true},"created":"2026-11-30T02:00:00Z","TTL":0}"#);
         sleep(CACHE_EXPIRY).await;
         for process in [&one, &two] {
-            assert_eq!(process.query("n1", KURED).await, "maint: n1 holds kured's lock: it is committed");
+            assert_eq!(
+                process.query("n1", KURED).await,
+                "maint: n1 already holds kured's lock and is committed to its reboot"
+            );
         }
         set("garbage");
         sleep(CACHE_EXPIRY).await;
         let response = one.query("n1", KURED).await;
-        assert!(response.starts_with("maint: DaemonSet kube-system/kured lock is no JSON"), "{response}");
+        assert!(response.starts_with("maint: DaemonSet kube-system/kured lock is not valid JSON"), "{response}");
         set(r#"{"nodeID":"n2","metadata":{},"created":"2026-11-30T02:00:00Z","TTL":0}"#);
         sleep(CACHE_EXPIRY).await;
         assert_eq!(one.query("n1", KURED).await, "go", "kured itself waits for n2");
-        // The leader that granted it is lost: nobody renews it.
+        // The leader is gone, so the grant is not renewed.
         sleep(Duration::from_secs(30)).await;
         for process in [&one, &two] {
             let response = process.query("n1", KURED).await;
-            assert!(response.starts_with("maint: n1: its go ended at "), "{response}");
+            assert!(response.starts_with("maint: n1: its grant expired at "), "{response}");
         }
     });
 }
@@ -304,7 +307,7 @@ fn five_hundred_concurrent_queries_make_few_requests() {
         let after = requests(&cluster, "one");
         assert_eq!(responses.iter().filter(|response| *response == "go").count(), 1);
         let (reads, writes) = (after.0 - before.0, after.1 - before.1);
-        // Four lists a look: one look for n1, and at most twenty for names that were not known before.
+        // Each refresh makes four list requests. There is one refresh for n1 and at most twenty for new names.
         assert!(reads <= 4 * 21 + 3 && writes == 0, "{reads} reads, {writes} writes");
         println!("figure kured.reads_for_500_questions {reads} requests");
     });

@@ -1,8 +1,8 @@
-//! Every scenario ends as it must, and breaks no invariant on the way.
+//! Every scenario ends as expected and violates no invariant.
 
 use super::*;
 
-/// The phases that the record went through.
+/// The phases that the run went through.
 fn phases(result: &SimulationResult) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     for change in result.history.steps.iter().flat_map(|step| &step.changes) {
@@ -18,7 +18,7 @@ fn phases(result: &SimulationResult) -> Vec<String> {
     found
 }
 
-/// Plays a scenario and checks its end.
+/// Runs a scenario and checks its result.
 pub(super) fn check(scenario: &Scenario) -> SimulationResult {
     let result = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
     let (name, end) = (scenario.name, &result.end);
@@ -57,7 +57,7 @@ fn unattended_runs_respect_their_window() {
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase);
         entry.unwrap_or_else(|| panic!("never {phase}: {}", details(result))).at.to_string()
     };
-    // It wakes at the very second, without having looked every few seconds before.
+    // maint wakes at the exact second, without frequent polling before.
     let opens = check(Scenario::named("window-opens").expect("a scenario"));
     assert_eq!(entered_at(&opens, "Cordoning"), "2026-11-30T02:03:00Z", "{}", details(&opens));
     let window = opens.record().and_then(|record| record.status.as_ref()?.window.clone()).expect("a window");
@@ -71,8 +71,8 @@ fn unattended_runs_respect_their_window() {
     );
 }
 
-/// Prints one night for people: `MAINT_SIM_NIGHT=drain cargo test -p maint-sim one_night -- --nocapture`; with
-/// `MAINT_SIM_SHELL=typed` in the typed shell.
+/// Prints one simulation: `MAINT_SIM_NIGHT=drain cargo test -p maint-sim print_scenario -- --nocapture`. Set
+/// `MAINT_SIM_SHELL=typed` for the typed transport.
 #[test]
 fn print_scenario() {
     let name = std::env::var("MAINT_SIM_NIGHT").unwrap_or_else(|_| "drain".to_owned());
@@ -153,7 +153,7 @@ fn dns_gap_between_polls_is_in_the_final_notification() {
     for transport in [Transport::Typed, Transport::Api] {
         let result = run_scenario_with(transport, &scenario, &Plan { seed: 1, ..Plan::default() });
         let (_, last) = result.history.notifications.last().expect("a message");
-        assert!(last.starts_with("n1 is done") && last.contains("NO DNS for 1 s"), "{last}");
+        assert!(last.starts_with("n1 is done") && last.contains("NO DNS for 1s"), "{last}");
     }
 }
 
@@ -163,7 +163,7 @@ fn cancel_during_the_final_check_is_handled() {
         let person = Person::new(sim, "person");
         person.request("reboot", "pod", false).await;
         sim.until_phase(&["Draining"]).await;
-        // The target's own API server stops nothing, and makes each look take seconds.
+        // A hanging API server on the target blocks nothing, but makes each refresh take seconds.
         sim.cluster.cut(0, Cut::Hang);
         sim.until(|sim| sim.record().and_then(|record| record.status?.intent).is_some()).await;
         sleep(Duration::from_secs(3)).await;

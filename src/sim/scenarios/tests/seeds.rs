@@ -1,20 +1,20 @@
-//! Nights by chance: faults of requests, killed leaders, API servers that are cut off. Nothing is violated, and once
-//! the faults stop every run comes to rest. One seed is one night, in every process.
+//! Random simulations with request faults, killed leaders and unreachable API servers. No invariant is violated, and
+//! every run comes to rest after the faults stop. A seed gives the same simulation in every process.
 
 use std::process::{Command, Stdio};
 
 use super::*;
 use crate::batch::end_state_failures;
 
-/// Seeds that are played.
+/// The seeds to run.
 fn seeds() -> std::ops::Range<u64> {
     0..sample::or_full(2, 200)
 }
 
-/// The word that makes a process the second one.
+/// The environment variable that marks the second process.
 const SECOND: &str = "MAINT_SIM_SECOND_PROCESS";
 
-/// The night of a seed: which scenario, and how likely each fault is; some kinds are off.
+/// The scenario and fault probabilities of a seed. Some fault kinds are disabled.
 fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
     let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00c0_ffee);
     let scenario = &SCENARIOS[usize::try_from(seed).unwrap_or(0) % SCENARIOS.len()];
@@ -30,20 +30,20 @@ fn run_seed(transport: Transport, seed: u64) -> SimulationResult {
 
 #[test]
 fn random_simulations_are_safe_and_deterministic() {
-    check_seeds(Transport::Api, "chance_breaks_nothing_and_a_seed_is_a_night_in_every_process");
+    check_seeds(Transport::Api, "random_simulations_are_safe_and_deterministic");
 }
 
 #[test]
 fn random_typed_simulations_are_safe_and_deterministic() {
-    check_seeds(Transport::Typed, "chance_breaks_nothing_in_the_typed_shell_either");
+    check_seeds(Transport::Typed, "random_typed_simulations_are_safe_and_deterministic");
 }
 
-/// Plays all seeds here and in a second process, which runs the test of this name alone.
+/// Runs all seeds in this process and in a second one, which runs only the test named `test`.
 fn check_seeds(transport: Transport, test: &str) {
     if std::env::var_os(SECOND).is_some() {
         return print_hashes(transport);
     }
-    let program = std::env::current_exe().expect("our own program");
+    let program = std::env::current_exe().expect("the test executable");
     let second = Command::new(program)
         .args([&format!("scenarios::tests::seeds::{test}"), "--exact", "--nocapture", "--test-threads=1"])
         .env(SECOND, "1")
@@ -69,16 +69,16 @@ fn check_seeds(transport: Transport, test: &str) {
     let output = second.wait_with_output().expect("its output");
     let text = String::from_utf8_lossy(&output.stdout);
     let theirs: Vec<&str> = text.lines().filter_map(|line| line.find("hash ").map(|at| &line[at..])).collect();
-    assert!(bad.is_empty(), "{} bad nights\n{}", bad.len(), bad.join("\n\n"));
+    assert!(bad.is_empty(), "{} simulations failed\n{}", bad.len(), bad.join("\n\n"));
     assert_eq!(theirs, hashes);
     println!("{ends:#?}\n{hits:#?}");
     if sample::is_full() {
         let kinds = hits.keys().filter(|kind| !kind.starts_with("stop") && **kind != "freeze");
-        assert_eq!(kinds.count(), 10, "every kind of fault by chance must befall somebody: {hits:?}");
+        assert_eq!(kinds.count(), 10, "every kind of random fault must be injected: {hits:?}");
     }
 }
 
-/// What the second process is for.
+/// Prints the hash of each seed. Runs in the second process.
 fn print_hashes(transport: Transport) {
     println!();
     for seed in seeds() {

@@ -1,9 +1,9 @@
-//! Both shells play the same night.
+//! Both transports produce the same simulation.
 
 use super::*;
 use crate::trace::Step;
 
-/// Takes every resourceVersion and uid out: at one instant, two clients may come in another order.
+/// Removes every resourceVersion and UID, because two clients may write in a different order at the same instant.
 fn without_versions(value: &Value) -> Value {
     match value {
         Value::Object(members) => members
@@ -16,7 +16,7 @@ fn without_versions(value: &Value) -> Value {
     }
 }
 
-/// The name of an Event ends with a dot and a hash of 16 digits, over the record's uid too.
+/// Removes the 16-digit hash from Event names, because it depends on the Maintenance's UID.
 fn without_hashes(line: &str) -> String {
     let mut pieces = line.split('.');
     let first = pieces.next().unwrap_or_default().to_owned();
@@ -26,7 +26,7 @@ fn without_hashes(line: &str) -> String {
     })
 }
 
-/// What each client, the world among them, wrote: when, what, with what answer and what effect.
+/// The writes of each client, including the world, with their time, response and effect.
 fn writes(result: &SimulationResult) -> BTreeMap<String, Vec<String>> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let uid = result.record().and_then(|record| record.metadata.uid.clone()).expect("the record is there");
@@ -37,15 +37,15 @@ fn writes(result: &SimulationResult) -> BTreeMap<String, Vec<String>> {
         let line = format!("{at} {verb} {path} {code} {body} {changed:?}").replace(&uid, "UID");
         found.entry(step.client.clone()).or_default().push(without_hashes(&line));
     }
-    // A replica's own tasks, too, may come in another order at one instant; lines begin with it.
+    // A replica's own tasks may also be reordered within an instant. Each line starts with its time.
     for lines in found.values_mut() {
         lines.sort();
     }
     found
 }
 
-/// Where a person's word comes at the very instant of a look: whether the look still misses it is a matter of order. So
-/// it is whether the replica on the target sees the new record before it leads, and abstains, or only then.
+/// Scenarios whose writes depend on the order within one instant: an operator command races with a poll, or the replica
+/// on the target sees the new Maintenance either before or after it becomes the leader.
 const ORDER_DEPENDENT: &[&str] = &["cancelled", "halted", "on-hold", "leader-on-target"];
 
 #[test]

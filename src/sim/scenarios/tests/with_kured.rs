@@ -1,4 +1,4 @@
-//! Nights in which kured reboots.
+//! Tests of simulations in which kured reboots the nodes.
 
 mod scenarios;
 mod seeds;
@@ -6,7 +6,7 @@ mod seeds;
 use super::super::kured::{Chaos, KuredResult, SCENARIOS, Scenario, simulate, simulate_random};
 use super::*;
 
-/// Plays a night in a runtime of its own.
+/// Runs a simulation in its own runtime.
 fn run_scenario(scenario: &Scenario, plan: &Plan) -> KuredResult {
     sample::block_on(simulate(Transport::Typed, scenario, plan))
 }

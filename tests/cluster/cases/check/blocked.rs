@@ -1,4 +1,4 @@
-//! Exit 3: one thing is broken, and maint names it.
+//! Exit code 3: each case injects one fault, and maint must report it.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -20,14 +20,13 @@ use crate::harness::{Cluster, node_name, wait};
 
 type Injection = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
 
-/// One thing that breaks, and exactly what stops then. All ask for worker2.
+/// A fault and the exact findings that it causes when checking worker2.
 struct Row {
     name: &'static str,
     inject: fn(Arc<Cluster>) -> Injection,
     expected: &'static [ExpectedFinding],
 }
 
-/// Gate, reason, object, field, value.
 const fn finding(
     gate: &'static str,
     reason: &'static str,
@@ -228,11 +227,11 @@ pub fn cases() -> Vec<Case> {
 }
 
 async fn blocked(cluster: Arc<Cluster>, row: &'static Row) -> Result<()> {
-    (row.inject)(cluster.clone()).await.context("cannot break it")?;
+    (row.inject)(cluster.clone()).await.context("cannot inject the fault")?;
     let output = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
     output.expect(3, "block", "unknown", row.expected)?;
     if cluster.tunnel(3, 1) == Tunnel::CutKeepingLive {
-        // Still the lie, after all that was asked.
+        // The stale connection must still respond after all probes.
         expect_plain_ok(&cluster).await?;
     }
     Ok(())
@@ -242,7 +241,7 @@ async fn volume(cluster: Arc<Cluster>, name: &'static str, state: Volume) -> Res
     cluster.set_volume(name, state).await
 }
 
-/// The real kubectl, as a person uses it.
+/// Runs the real kubectl.
 async fn kubectl(cluster: Arc<Cluster>, arguments: &'static [&'static str]) -> Result<()> {
     let mut command = Command::new(cluster.kubectl());
     command.args(arguments).env("KUBECONFIG", cluster.kubeconfig_path());
@@ -251,7 +250,7 @@ async fn kubectl(cluster: Arc<Cluster>, arguments: &'static [&'static str]) -> R
     Ok(())
 }
 
-/// Without the autoscaler, which would bring the second one back.
+/// Deletes the autoscaler first, because it would restore the second replica.
 async fn one_replica(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     client.delete(objects::COREDNS_HPA, None).await?;
@@ -259,7 +258,7 @@ async fn one_replica(cluster: Arc<Cluster>) -> Result<()> {
     wait_for_dns(&cluster, |nodes| nodes.len() == 1).await
 }
 
-/// Both pods on worker1, which stays: only the spread is wrong.
+/// Moves both pods to worker1, which is not the target, so only the spread gate fails.
 async fn one_node(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let pod = json!({ "topologySpreadConstraints": null, "nodeSelector": { "kubernetes.io/hostname": "worker1" } });
@@ -267,10 +266,10 @@ async fn one_node(cluster: Arc<Cluster>) -> Result<()> {
     wait_for_dns(&cluster, |nodes| nodes == ["worker1", "worker1"]).await
 }
 
-/// Waits for the places of the ready DNS endpoints, and for the end of the rollout that leads there.
+/// Waits until the rollout has finished and the ready DNS endpoints are on the expected nodes.
 async fn wait_for_dns(cluster: &Cluster, expected: impl Fn(&[String]) -> bool) -> Result<()> {
     let client = cluster.client(1).await?;
-    wait::until(wait::CONTROLLERS, "the DNS endpoints to be where they are wanted", || async {
+    wait::until(wait::CONTROLLERS, "the DNS endpoints to be on the expected nodes", || async {
         let nodes = objects::ready_dns_nodes(&client).await?;
         let dns = client.get(objects::COREDNS).await?;
         let status = &dns["status"];
@@ -293,7 +292,7 @@ async fn scaling_inactive(cluster: Arc<Cluster>) -> Result<()> {
     .await
 }
 
-/// worker3 goes while its API server stays. DNS is moved away first: it would be a second fault.
+/// Powers off worker3 but keeps its API server. Moves DNS away first, to avoid a second fault.
 async fn not_ready(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     client.merge("/api/v1/nodes/worker3", &json!({ "spec": { "unschedulable": true } })).await?;
@@ -314,7 +313,7 @@ async fn not_ready(cluster: Arc<Cluster>) -> Result<()> {
     .await
 }
 
-/// It wants all pods of its Deployment, some of them on each node.
+/// Creates a budget that requires all pods of a Deployment that runs on every node.
 async fn unsatisfiable_budget(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace("case-check").await?;
     cluster.deployment("case-check", "shop", 6, &json!({})).await?;
@@ -347,12 +346,12 @@ async fn learner(cluster: Arc<Cluster>) -> Result<()> {
     .await
 }
 
-/// The connection that API server 3 keeps to worker1 lives on, and every new one fails.
+/// API server 3 keeps its existing connection to worker1, while new connections fail.
 async fn cut_keeping_live(cluster: Arc<Cluster>) -> Result<()> {
     expect_plain_ok(&cluster).await?;
     cluster.cut(3, "worker1", Tunnel::CutKeepingLive)?;
     expect_plain_ok(&cluster).await?;
-    // And only this one.
+    // The other paths are unaffected.
     for node in (2..=NODES).map(node_name) {
         ensure!(cluster.client(3).await?.plain_healthz(&node).await?.status == 200, "{node}");
     }
@@ -361,6 +360,6 @@ async fn cut_keeping_live(cluster: Arc<Cluster>) -> Result<()> {
 
 async fn expect_plain_ok(cluster: &Cluster) -> Result<()> {
     let plain = cluster.client(3).await?.plain_healthz("worker1").await?;
-    ensure!(plain.status == 200 && plain.body == "ok", "the kept connection should lie: {plain:?}");
+    ensure!(plain.status == 200 && plain.body == "ok", "the existing connection should still respond: {plain:?}");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Exit 0: healthy, and what may be missing.
+//! Exit code 0: a healthy cluster, with and without optional components.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::harness::longhorn::NAMESPACE;
 use crate::harness::net::NODES;
 use crate::harness::{Cluster, longhorn, objects};
 
-/// Sweeps that the figure is the median of.
+/// The number of sweeps whose median duration is reported.
 const SWEEPS: usize = 15;
 
 pub fn cases() -> Vec<Case> {
@@ -30,7 +30,7 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// Clear, and nothing warns but that nobody has found the nodes good so far.
+/// Asserts a clear result whose only warnings are `warned` and the two that a new installation has.
 fn expect_clear(output: &CheckOutput, warned: &[(&str, &str)]) -> Result<()> {
     output.expect(0, "block", "unknown", &[])?;
     let warnings: Vec<_> = output
@@ -39,9 +39,9 @@ fn expect_clear(output: &CheckOutput, warned: &[(&str, &str)]) -> Result<()> {
         .filter(|finding| finding["status"] == "warn")
         .map(|finding| (finding["id"].as_str().unwrap_or(""), finding["reason"].as_str().unwrap_or("")))
         .collect();
-    // A configuration without windows: nothing would start by itself.
+    // The default configuration has no windows.
     let expected = [&[("control", "PostCheckMissing"), ("window", "NoWindowConfigured")], warned].concat();
-    ensure!(warnings == expected, "warnings {warnings:?}, wanted {expected:?}");
+    ensure!(warnings == expected, "warnings {warnings:?}, expected {expected:?}");
     Ok(())
 }
 
@@ -54,7 +54,7 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     let all: Vec<_> = enabled.map(|gate| gate.id.as_str()).collect();
     ensure!(gates == all, "gates {gates:?}");
     for gate in all {
-        ensure!(output.text.contains(&format!(" {gate} ")), "people are not told of {gate}:\n{}", output.text);
+        ensure!(output.text.contains(&format!(" {gate} ")), "the text output lacks {gate}:\n{}", output.text);
     }
     for (gate, part) in [
         ("coredns-hpa", "HorizontalPodAutoscaler kube-system/coredns scales"),
@@ -69,7 +69,7 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
         let message = output.finding(gate)?["message"].as_str().unwrap_or("");
         ensure!(message.contains(part) && output.text.contains(part), "{gate} says {message}");
     }
-    // All nodes at once, and whatever is asked, nothing is changed.
+    // Check all nodes at once, and verify that maint wrote nothing.
     let output = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
     let nodes = output.report["nodes"].as_array().map_or(0, Vec::len);
     ensure!(output.exit == 0 && nodes == NODES, "all nodes: exit {}, {nodes} nodes:\n{}", output.exit, output.text);
@@ -88,7 +88,7 @@ async fn without_longhorn(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     longhorn::remove(&client).await?;
     let result = check_without_longhorn(&cluster).await;
-    // Also after a failure: nothing else works without the kinds.
+    // Restore the CRDs even after a failure, because the other cases need them.
     cluster.longhorn.create(&client).await?;
     result
 }
@@ -104,7 +104,7 @@ async fn check_without_longhorn(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Hundreds of probes of a healthy cluster, each one green; and how long a sweep takes.
+/// Checks that hundreds of probes of a healthy cluster all pass, and measures the sweep duration.
 async fn matrix(cluster: Arc<Cluster>) -> Result<()> {
     for _ in 0..5 {
         let run = maint(&cluster, &cluster.kubeconfig_path(), &["matrix", "-o", "json"]).await?;

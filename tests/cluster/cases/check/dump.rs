@@ -1,4 +1,4 @@
-//! `maint check --from` of what kubectl saved of this very cluster says what `maint check` says of it.
+//! `maint check --from` on a kubectl dump must give the same findings as `maint check` on the live cluster.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,7 +13,7 @@ use super::{CheckOutput, MAINT, check, maint};
 use crate::harness::longhorn::Volume;
 use crate::harness::{Cluster, wait};
 
-/// What a person saves, one file each.
+/// The kinds to save, one file each.
 const KINDS: [&str; 28] = [
     "nodes",
     "leases",
@@ -45,7 +45,7 @@ const KINDS: [&str; 28] = [
     "configmaps",
 ];
 
-/// These need the API servers' own answers.
+/// Gates that must query the API servers directly.
 const LIVE_ONLY: [&str; 2] = ["control-plane", "kubelet-reachability"];
 
 pub fn cases() -> Vec<Case> {
@@ -66,13 +66,13 @@ async fn dump_matches_live(cluster: Arc<Cluster>, home: Option<Volume>) -> Resul
     for format in ["yaml", "json"] {
         let folder = cluster.folder().join(format!("dump-{format}"));
         save(&cluster, &folder, format).await?;
-        // A dump needs no cluster: this kubeconfig leads nowhere.
+        // A dump needs no cluster, so the kubeconfig does not exist.
         let path = folder.display().to_string();
         let dump = check(&cluster, Path::new("/nowhere"), &["--from", &path, "--complete"]).await?;
         ensure!(dump.exit == expected_exit, "{format}: exit {}:\n{}", dump.exit, dump.text);
         ensure!(dump.report["source"]["kind"] == "dump" && live.report["source"]["kind"] == "live", "sources");
         compare(&live.report, &dump.report).with_context(|| format!("{format}:\n{}\n{}", live.text, dump.text))?;
-        // Nothing is attached here, and kubectl writes an empty list for "none" and for "forbidden" alike.
+        // There are no attachments, and without --complete an empty list is ambiguous.
         let incomplete = check(&cluster, Path::new("/nowhere"), &["--from", &path]).await?;
         ensure!(
             incomplete.exit == if expected_exit == 0 { 4 } else { expected_exit },
@@ -91,7 +91,7 @@ async fn dump_matches_live(cluster: Arc<Cluster>, home: Option<Volume>) -> Resul
     Ok(())
 }
 
-/// Runs the guide's line as it stands there, and judges what it saved.
+/// Runs the dump command from the guide verbatim and checks the resulting dump.
 pub(super) async fn check_guide_dump(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
     let mut lines = include_str!("../../../../runbooks/guide/checking.md").lines();
     let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the guide")?;
@@ -104,7 +104,7 @@ pub(super) async fn check_guide_dump(cluster: &Cluster, kubeconfig: &Path, argum
     check(cluster, Path::new("/nowhere"), &[arguments, &["--from", &file]].concat()).await
 }
 
-/// No `--complete` is needed, and what could not be saved is named.
+/// The guide's command needs no `--complete`, and maint reports the kinds that it could not save.
 async fn guide_command(cluster: Arc<Cluster>) -> Result<()> {
     let live = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
     let dump = check_guide_dump(&cluster, &cluster.kubeconfig_path(), &[]).await?;
@@ -129,7 +129,6 @@ async fn save(cluster: &Cluster, folder: &Path, format: &str) -> Result<()> {
     Ok(())
 }
 
-/// All that does not depend on when it was asked.
 fn without_timestamp(finding: &Value) -> Value {
     let mut finding = finding.clone();
     if let Some(fields) = finding.as_object_mut() {

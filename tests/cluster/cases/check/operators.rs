@@ -1,7 +1,7 @@
-//! The kinds of other operators in the small: absent, just created, installed with something wrong, and forbidden.
+//! Tests the kinds of other operators in four states: absent, just created, unhealthy and forbidden.
 //!
-//! Their CRDs take any object, and no operator runs. One case takes all of them through each state together, since CRDs
-//! take seconds to come and go.
+//! The CRDs accept any object, and no operator runs. One case covers all of them together, because CRDs take seconds to
+//! create and delete.
 
 use std::sync::Arc;
 
@@ -22,15 +22,15 @@ use crate::harness::{Cluster, wait};
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const NAMESPACE: &str = "operators";
 const LONGHORN: &str = "longhorn.io";
-/// So that the kinds of Flux and Cilium count.
+/// Enables the checks of the Flux and Cilium kinds.
 const STRICT: &str = "[gates]\ngitops = \"require\"\n[network_agent]\npod_cidrs_must_agree = true\n";
 
 /// One API group.
 struct Operator {
     group: &'static str,
-    /// The kind whose storage is starting, and of which an object is wrong.
+    /// The resource whose storage is initializing, and which later has an unhealthy object.
     resource: &'static str,
-    /// That object, without kind and namespace; Longhorn's are the harness'.
+    /// The unhealthy object, without kind and namespace. The harness provides Longhorn's.
     unhealthy: Option<fn() -> Value>,
     expected: ExpectedFinding,
 }
@@ -83,7 +83,7 @@ impl Operator {
     }
 }
 
-/// Every kind of theirs that maint reads.
+/// All kinds of these operators that maint reads.
 fn kinds() -> impl Iterator<Item = &'static SourceSpec> {
     SOURCES.iter().filter(|spec| OPERATORS.iter().any(|operator| operator.group == spec.group))
 }
@@ -100,7 +100,7 @@ async fn all_states(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     longhorn::remove(&client).await?;
     let result = check_states(&cluster, &client).await;
-    // Also after a failure: nothing else works without Longhorn, and the next case must not see kinds that are going.
+    // Clean up even after a failure. Other cases need Longhorn and must not see CRDs that are being deleted.
     cluster.longhorn.create(&client).await?;
     let others = kinds().filter(|spec| spec.group != LONGHORN).map(|spec| remove(&client, spec));
     try_join_all(others.collect::<Vec<_>>()).await?;
@@ -120,7 +120,7 @@ async fn check_states(cluster: &Cluster, client: &Client) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     network_agents(client).await?;
     try_join_all(kinds().map(|spec| create(client, spec)).collect::<Vec<_>>()).await?;
-    // Without any setting Longhorn's kinds are taken for leftovers.
+    // Without any Setting, maint treats Longhorn's CRDs as leftovers.
     let setting = json!({ "apiVersion": "longhorn.io/v1beta2", "kind": "Setting",
         "metadata": { "name": "auto-salvage" }, "value": "true" });
     client.create(&format!("/apis/longhorn.io/v1beta2/namespaces/{}/settings", longhorn::NAMESPACE), &setting).await?;
@@ -136,7 +136,7 @@ async fn check_states(cluster: &Cluster, client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// Makes a CRD without asking for its objects, which would start its storage.
+/// Creates a CRD without listing its objects, which would initialize its storage.
 async fn create(client: &Client, spec: &SourceSpec) -> Result<()> {
     let name = format!("{}.{}", spec.resource, spec.group);
     let crd = if spec.group == LONGHORN {
@@ -165,7 +165,7 @@ async fn remove(client: &Client, spec: &SourceSpec) -> Result<()> {
     .await
 }
 
-/// Cilium is known by its DaemonSet.
+/// maint detects Cilium by its DaemonSet.
 async fn network_agents(client: &Client) -> Result<()> {
     let (labels, path) = (json!({ "k8s-app": "cilium" }), format!("/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets"));
     let agents = json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": { "name": "cilium" },
@@ -178,20 +178,21 @@ async fn network_agents(client: &Client) -> Result<()> {
     .await
 }
 
-/// The list is asked for again, and then is neither unknown nor absent. Answers whether the 429 was the server's own.
+/// Checks that maint retries the list and reports neither unknown nor absent. Returns the number of 429s from the real
+/// server.
 async fn just_created(cluster: &Cluster, operator: &Operator, settings: &str) -> Result<u64> {
     let proxy = FaultProxy::start(cluster, operator.resource, ListFault::Starting).await?;
     let run = maint(cluster, proxy.kubeconfig(), &["check", "worker2", "--config", settings, "-o", "json"]).await?;
     let report = serde_json::from_str(&run.stdout).with_context(|| format!("{run:?}"))?;
     let output = CheckOutput { exit: run.exit, report, text: run.stdout };
     let finding = output.finding(operator.expected.gate)?;
-    // Cilium's agents have no CiliumNodes yet, which only a list that was read can tell.
+    // Cilium's agents have no CiliumNodes yet. That finding shows that the list was read.
     let expected = if operator.group == "cilium.io" { operator.expected.reason } else { "Passed" };
-    ensure!(proxy.injected() >= 2 && finding["reason"] == expected, "asked {} times: {finding}", proxy.injected());
+    ensure!(proxy.injected() >= 2 && finding["reason"] == expected, "{} requests: {finding}", proxy.injected());
     Ok(proxy.refused())
 }
 
-/// Each gate names what is wrong, live and in the dump of the README's line.
+/// Checks that each gate reports its unhealthy object, both live and in the guide's dump.
 async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Result<()> {
     cluster.set_volume("pvc-home", Volume::Waiting(3)).await?;
     for operator in OPERATORS {
@@ -222,11 +223,11 @@ async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Re
     Ok(())
 }
 
-/// The gate stops, names the source, and says that waiting does not help.
+/// Checks that the gate does not pass, names the source, and reports that the problem does not resolve by itself.
 fn forbidden(output: &CheckOutput, operator: &Operator) -> Result<()> {
     let finding = output.finding(operator.expected.gate)?;
     let shown = json!({ "object": operator.spec()?.id, "field": "read", "value": "forbidden", "wanted": "an answer" });
-    // Flux has two groups: what is wrong in the other one still blocks.
+    // Flux has two groups, and the unhealthy object in the other one still blocks.
     let status = if operator.expected.gate == "gitops" { "block" } else { "unknown" };
     let named = finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown));
     ensure!(

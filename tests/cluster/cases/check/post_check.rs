@@ -1,4 +1,4 @@
-//! `maint post-check`, and `maint matrix` over several sweeps: what only the real API servers and tunnels show.
+//! Tests `maint post-check` and multi-sweep `maint matrix` against real API servers and tunnels.
 
 use std::sync::Arc;
 
@@ -31,12 +31,12 @@ fn line<'a>(report: &'a Value, id: &str) -> Result<&'a Value> {
     lines.iter().find(|line| line["id"] == id).with_context(|| format!("no line {id}: {report}"))
 }
 
-/// Green, by every rendering, and nothing is written.
+/// A healthy cluster passes in text and JSON output, and maint writes nothing.
 async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
     let run = run_maint(&cluster, &["post-check", "--settle", "3s", "--timeout", "50s"]).await?;
     ensure!(run.exit == 0 && run.stdout.starts_with("CLEAR "), "{run:?}");
-    ensure!(run.stderr.contains("all is whole, and must stay so for 3 s"), "it says what it waits for: {}", run.stderr);
+    ensure!(run.stderr.contains("the cluster to stay healthy for 3s"), "no progress message: {}", run.stderr);
     let run = run_maint(&cluster, &["post-check", "--timeout", "0s", "-o", "json"]).await?;
     let report: Value = serde_json::from_str(&run.stdout)?;
     ensure!(run.exit == 0 && report["verdict"] == "clear" && run.stderr.is_empty(), "{run:?}");
@@ -49,7 +49,7 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Each way to cut one pair, live connections dropped or kept, names exactly that pair.
+/// Cutting one path, with or without its existing connections, makes maint report exactly that path.
 async fn cut_tunnel(cluster: Arc<Cluster>) -> Result<()> {
     for (number, node, mode) in [(1, "worker2", Tunnel::Cut), (3, "worker1", Tunnel::CutKeepingLive)] {
         cluster.cut(number, node, mode)?;
@@ -74,7 +74,7 @@ async fn expect_broken_path(cluster: &Cluster, number: usize, node: &str) -> Res
     let pair = &report["suspects"][0]["pairs"];
     let expected = serde_json::json!([{ "server": format!("worker{number}"), "node": node }]);
     ensure!(run.exit == 3 && report["shape"] == "pair" && *pair == expected, "exit {}: {report}", run.exit);
-    // Of another node, neither its row nor its column has the pair.
+    // A third node's row and column do not contain the broken path.
     let other =
         (1..=NODES).map(|i| format!("worker{i}")).find(|name| *name != format!("worker{number}") && name != node);
     let run = run_maint(cluster, &["matrix", "--node", &other.context("a third node")?]).await?;
@@ -82,7 +82,7 @@ async fn expect_broken_path(cluster: &Cluster, number: usize, node: &str) -> Res
     Ok(())
 }
 
-/// A dead API server never makes the matrix green, and is named for itself.
+/// A stopped API server fails the check and is reported by name.
 async fn api_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     cluster.stop_apiserver(3, Stop::Kill).await?;
     let run = run_maint(&cluster, &["post-check", "--timeout", "0s"]).await;
@@ -94,13 +94,13 @@ async fn api_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// It waits, says for what, and ends green when the pair is mended.
+/// post-check waits, reports what it is waiting for, and passes once the path is restored.
 async fn recovers(cluster: Arc<Cluster>) -> Result<()> {
     cluster.cut(2, "worker3", Tunnel::Cut)?;
     let mark = cluster.audit_mark();
     let restoring = async {
-        // Mended as soon as maint has seen it.
-        let seen = wait::until(wait::SHORT, "maint's dial of the cut pair", || async {
+        // Restore the path as soon as maint has probed it.
+        let seen = wait::until(wait::SHORT, "maint to probe the broken path", || async {
             let log = cluster.audit_since(&mark)?.by("maint/");
             let dialled = |entry: &Entry| {
                 let of_pair = entry.server == 2 && entry.resource == "nodes/proxy" && entry.name == "worker3";

@@ -1,4 +1,4 @@
-//! Exit 4, never 0 or 3: something cannot be read, and maint says what.
+//! Exit code 4, never 0 or 3: a source cannot be read, and maint reports which.
 
 use std::sync::Arc;
 
@@ -16,18 +16,18 @@ use crate::harness::net::NODES;
 use crate::harness::objects::CASE_LABEL;
 use crate::harness::{Cluster, wait};
 
-/// What is not readable, and exactly which gates cannot be judged then.
+/// An unreadable source, and the exact gates that become unknown.
 struct Row {
-    /// Of the case where the right is missing.
+    /// The name of the case in which the permission is missing.
     name: &'static str,
-    /// As in rights and paths.
+    /// The resource name in RBAC rules and paths.
     resource: &'static str,
-    /// As in the evidence.
+    /// The source name in the evidence.
     source: &'static str,
     gates: &'static [&'static str],
 }
 
-/// These three are also spoiled in other ways.
+/// These three are also corrupted in other ways.
 const VOLUMES: Row = Row {
     name: "check::volumes_forbidden",
     resource: "volumes",
@@ -106,7 +106,7 @@ const ROWS: &[Row] = &[
         source: "daemon-sets",
         gates: &["exclusive", "kured", "network-agent"],
     },
-    // DNS needs none of them: its Service and slices name the endpoints.
+    // The DNS gates need no pods, because the Service and its slices list the endpoints.
     Row {
         name: "check::pods_forbidden",
         resource: "pods",
@@ -126,7 +126,7 @@ const ROWS: &[Row] = &[
         gates: &["attachments"],
     },
     Row { name: "check::jobs_forbidden", resource: "jobs", source: "jobs", gates: &["upgrades"] },
-    // Without the right nobody can tell that the kind is not there.
+    // Without the permission, maint cannot determine that the kind is absent.
     Row { name: "check::plans_forbidden", resource: "plans", source: "upgrade-plans", gates: &["upgrades"] },
     Row {
         name: "check::config_maps_forbidden",
@@ -167,7 +167,7 @@ const ROWS: &[Row] = &[
     },
 ];
 
-/// How the three lists are spoiled, and how the gates tell it.
+/// The ways to corrupt the three lists, and the failure kind that the gates report.
 const GARBLES: &[(&str, ListFault, &str)] = &[
     ("check::lists_time_out", ListFault::Hang, "timeout"),
     ("check::lists_are_pages_for_people", ListFault::Html, "server"),
@@ -183,13 +183,13 @@ pub fn cases() -> Vec<Case> {
     forbidden.chain(garbled).chain(others).collect()
 }
 
-/// The source cannot be read in this way, and exactly these gates cannot be judged.
+/// Asserts that the source failed with the kind `value`, and that exactly the row's gates are unknown.
 fn expect_unread(output: &CheckOutput, row: &Row, value: &str) -> Result<()> {
     output.expect_exit(4, "block")?;
-    ensure!(output.gates("unknown") == row.gates, "unknown: {:?}, wanted {:?}", output.gates("unknown"), row.gates);
+    ensure!(output.gates("unknown") == row.gates, "unknown: {:?}, expected {:?}", output.gates("unknown"), row.gates);
     for gate in row.gates {
         let finding = output.finding(gate)?;
-        // Which API servers there should be is itself told by lists.
+        // The expected API servers are themselves derived from lists.
         let reported = [row.source, "api-servers", "matrix", "static-pods"].iter().any(|source| {
             let shown = json!({ "object": source, "field": "read", "value": value, "wanted": "an answer" });
             finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown))
@@ -197,12 +197,12 @@ fn expect_unread(output: &CheckOutput, row: &Row, value: &str) -> Result<()> {
         ensure!(finding["reason"] == "ObservationFailed" && reported, "{gate}: {finding}");
     }
     let reported = format!("ObservationFailed: {} could not be read ({value}): ", row.source);
-    ensure!(output.text.contains(&reported), "people are not told `{reported}`:\n{}", output.text);
+    ensure!(output.text.contains(&reported), "the text output lacks `{reported}`:\n{}", output.text);
     Ok(())
 }
 
-/// A service account with every right of the source table but those on one resource of a group, or on `all` of
-/// the group; its kubeconfig.
+/// Creates a service account that may read every source except `resource` in `group` (or `all` of the group). Returns
+/// its kubeconfig.
 pub(super) async fn account_without(cluster: &Cluster, group: &str, resource: &str) -> Result<std::path::PathBuf> {
     let namespace = "default";
     let client = cluster.client(1).await?;
@@ -221,7 +221,7 @@ pub(super) async fn account_without(cluster: &Cluster, group: &str, resource: &s
     rules.push(
         json!({ "apiGroups": ["apiextensions.k8s.io"], "resources": ["customresourcedefinitions"], "verbs": ["list"] }),
     );
-    // One right that no role of the cluster gives: it shows when a server has taken notice of this one.
+    // No other role grants this, so it shows when an API server has loaded this role.
     rules.push(json!({ "nonResourceURLs": ["/metrics"], "verbs": ["get"] }));
     let rbac = "/apis/rbac.authorization.k8s.io/v1";
     let role = json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
@@ -238,7 +238,7 @@ pub(super) async fn account_without(cluster: &Cluster, group: &str, resource: &s
     let kubeconfig = cluster.kubeconfig_for(namespace, &account).await?;
     for i in 1..=NODES {
         let client = Client::for_context(&kubeconfig, Some(&format!("server-{i}")), "case").await?;
-        wait::until(wait::SHORT, format!("API server {i} to know the rights of {account}"), || async {
+        wait::until(wait::SHORT, format!("API server {i} to load the permissions of {account}"), || async {
             Ok((client.call(Method::GET, "/metrics", &[], None).await?.status == 200).then_some(()))
         })
         .await?;
@@ -259,24 +259,24 @@ async fn probes_forbidden(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(output.gates("unknown") == ["kubelet-reachability"], "{}", output.text);
     let finding = output.finding("kubelet-reachability")?;
     ensure!(finding["reason"] == "KubeletPathUnknown", "{finding}");
-    ensure!(output.text.contains("nodes/proxy"), "the right is not named:\n{}", output.text);
+    ensure!(output.text.contains("nodes/proxy"), "the permission is not named:\n{}", output.text);
     Ok(())
 }
 
-/// All three at once, each through a proxy of its own: waiting for nothing takes as long as it takes.
+/// Runs all three concurrently, each through its own proxy, so that their timeouts overlap.
 async fn garbled(cluster: Arc<Cluster>, how: ListFault, value: &'static str) -> Result<()> {
     let cluster = &cluster;
     try_join_all([&VOLUMES, &AUTOSCALERS, &SLICES].map(|row| async move {
         let proxy = FaultProxy::start(cluster, row.resource, how).await?;
         let output = check(cluster, proxy.kubeconfig(), &["worker2"]).await?;
-        ensure!(proxy.injected() > 0, "nobody asked for {}", row.resource);
+        ensure!(proxy.injected() > 0, "maint did not request {}", row.resource);
         expect_unread(&output, row, value).with_context(|| row.resource)
     }))
     .await
     .map(drop)
 }
 
-/// One field of the first object has another type than it should: that object is named.
+/// Gives one field of the first object the wrong type. maint must name that object.
 async fn malformed_objects(cluster: Arc<Cluster>) -> Result<()> {
     for (row, field, object) in [
         (&VOLUMES, "/status/robustness", "Volume longhorn-system/pvc-archive: status.robustness"),

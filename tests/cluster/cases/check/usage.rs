@@ -1,4 +1,4 @@
-//! What cannot be asked at all is one clear error: what is wrong, and what helps.
+//! Connection and usage errors produce one clear message that states the problem and gives a hint.
 
 use std::sync::Arc;
 
@@ -29,29 +29,23 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
             &admin,
             &["check", "--context", "server-9"],
             1,
-            &["no context `server-9`", "server-1, server-2, server-3", "\n  what helps: "],
+            &["no context `server-9`", "server-1, server-2, server-3", "\n  hint: "],
         ),
         (
             "server of the context is down",
             &admin,
             &["check", "worker2", "--context", "server-3"],
             1,
-            &["https://10.77.0.3:6443/ does not answer", "refused", "\n  what helps: "],
+            &["https://10.77.0.3:6443/ does not answer", "refused", "\n  hint: "],
         ),
         (
             "the same for the matrix",
             &admin,
             &["matrix", "--context", "server-3"],
             1,
-            &["https://10.77.0.3:6443/ does not answer", "\n  what helps: "],
+            &["https://10.77.0.3:6443/ does not answer", "\n  hint: "],
         ),
-        (
-            "no rights, all nodes",
-            &unprivileged,
-            &["check"],
-            4,
-            &["error: cannot tell which nodes there are (forbidden): "],
-        ),
+        ("no permissions, all nodes", &unprivileged, &["check"], 4, &["error: cannot list nodes (forbidden): "]),
     ];
     for (row, kubeconfig, arguments, exit, parts) in rows {
         let run = maint(&cluster, kubeconfig, arguments).await?;
@@ -61,10 +55,10 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
             ensure!(run.stderr.contains(part), "{row}: no `{part}` in {run:?}");
         }
     }
-    // Another server of the same cluster can be asked, and it is told that one is down.
+    // Another API server of the cluster works, and the matrix reports the one that is down.
     let run = maint(&cluster, &admin, &["matrix"]).await?;
     ensure!(run.exit == 3 && run.stdout.contains("worker3"), "{run:?}");
     let run = maint(&cluster, &unprivileged, &["matrix"]).await?;
-    ensure!(run.exit == 4, "without rights nothing is whole, and nothing is broken: {run:?}");
+    ensure!(run.exit == 4, "without permissions the result must be unknown: {run:?}");
     Ok(())
 }

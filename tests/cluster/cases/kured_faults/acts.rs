@@ -1,4 +1,4 @@
-//! kured's own acts that fail, and kured that is not there.
+//! Cases in which kured's own actions fail or kured is absent.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::harness::maint::{Maint, REPLICAS, describe_run};
 use crate::harness::service::Route;
 use crate::harness::{Cluster, wait};
 
-/// A pod that no budget lets go comes to the cordoned node between go and lock: kured gives its drain up.
+/// A pod protected by a budget lands on the cordoned node between the go and the lock, so kured's drain fails.
 pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.any_client().await?;
     cluster.namespace("case-partner").await?;
@@ -24,8 +24,8 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[("--drain-timeout=12s", "--drain-timeout=5s")]).await?;
     let name = start_partners(&mut partners, Route::WithholdGo).await?;
     partners.wait_withheld(NODE, &name).await?;
-    // The leader shall not see the pod before kured does.
-    let (leader, _) = partners.maint.leader().await?.context("nobody leads")?;
+    // The leader must not see the pod before kured does.
+    let (leader, _) = partners.maint.leader().await?.context("no leader")?;
     partners.maint.freeze(&leader, true);
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "stays", "labels": { "app": "stays" } },
         "spec": { "nodeName": NODE, "containers": [{ "name": "main", "image": "test" }] } });
@@ -45,7 +45,7 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[]).await
 }
 
-/// kured's reboot command fails, and once more with its second grant: everything is put back.
+/// kured's reboot command fails on both grants, and maint rolls back.
 pub async fn reboot_fails(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     partners.kureds.break_reboot(NODE)?;
@@ -59,8 +59,8 @@ pub async fn reboot_fails(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[]).await
 }
 
-/// Its reboot command comes to nothing, and kured is killed while it waits for its end: the next process gives the lock
-/// up without a reboot, the node stays cordoned, and a second grant brings the reboot.
+/// The reboot command has no effect, and kured is killed while it waits for the reboot. The next process releases the
+/// lock, the node stays cordoned, and a second grant leads to the reboot.
 pub async fn killed_with_the_lock(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     partners.kureds.ignore_reboot(NODE)?;
@@ -77,8 +77,8 @@ pub async fn killed_with_the_lock(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// While a wish waits, kured ends at its next look and comes back when its API server does. Between go and lock it tries
-/// again until that server answers.
+/// While the request is pending, kured exits at its next poll and recovers with its API server. Between the go and the
+/// lock, it retries until that server responds.
 pub async fn api_server_stops(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     partners.write_lock(Some(&lock_of("worker3"))).await?;
@@ -95,7 +95,7 @@ pub async fn api_server_stops(cluster: Arc<Cluster>) -> Result<()> {
     cluster.stop_apiserver(2, Stop::Term).await?;
     let stopped = cluster.audit_mark();
     partners.service.set(NODE, Route::Forward)?;
-    wait::until(wait::SHORT, "the go to be heard", || async {
+    wait::until(wait::SHORT, "the go to be delivered", || async {
         Ok((partners.service.withheld(NODE)? == 0).then_some(()))
     })
     .await?;
@@ -109,8 +109,8 @@ pub async fn api_server_stops(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// `--period 1h` on the pods; for the processes the hour is 5 s long. With a hand-over of 30 s nothing starts; with one of
-/// three hours the wait is told.
+/// The pods show `--period 1h`, but the processes use 5 s. With a 30 s hand-over timeout no run starts. With three
+/// hours the status reports the wait.
 pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::install_with(&cluster, &SHORT, AUTO).await?;
     let hourly = [("--period=3s", "--period=1h")];
@@ -124,7 +124,7 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
         partners.maint.stop(replica);
     }
     partners.maint.set_run("handover_timeout_seconds", 3 * 3600, AUTO)?;
-    // From the cordon on it asks nothing, for most of an hour.
+    // Block kured's queries, as if its next poll were almost an hour away.
     partners.service.set(NODE, Route::Hang)?;
     partners.start_maint().await?;
     let says = |text: &'static str| {
@@ -141,8 +141,8 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// A pod of kured that is not Ready is told. Then its process goes after the cordon, and nobody starts it anew: it asks no
-/// more, and everything is put back.
+/// kured's process dies after the cordon and is not restarted, so maint receives no query and rolls back. A kured pod
+/// that is not Ready is reported.
 pub async fn gone(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;

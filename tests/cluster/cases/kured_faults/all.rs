@@ -1,4 +1,4 @@
-//! All nodes wish while things break: whatever is freed or forgotten by it, nobody else may use it.
+//! All nodes request a reboot while faults occur. No fault may let a second node start.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use crate::harness::maint::{MAINTENANCES, REPLICAS, describe_run};
 use crate::harness::service::Route;
 use crate::harness::{Cluster, wait};
 
-/// Answers are 2 s late. With the first node the leader is killed between go and lock, with the second one both replicas
-/// are away for a while, with the third one kured's lock is wiped while it drains.
+/// Responses are delayed by 2 s. For the first node, the leader is killed between the go and the lock. For the second,
+/// both replicas are down for a while. For the third, kured's lock is wiped during its drain.
 pub async fn request_reboots(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     for node in NODES {
@@ -46,7 +46,7 @@ pub async fn request_reboots(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&NODES).await
 }
 
-/// The node and the record of the next run.
+/// Returns the node and the name of the next run.
 async fn next(partners: &Partners, seen: &[String]) -> Result<(String, String)> {
     wait::until(RUN, "the next node", || async {
         let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
@@ -66,7 +66,7 @@ async fn next(partners: &Partners, seen: &[String]) -> Result<(String, String)> 
 }
 
 async fn between_go_and_lock(partners: &mut Partners, node: &str) -> Result<()> {
-    wait::until(RUN, "a go that is on its way", || async {
+    wait::until(RUN, "a go in flight", || async {
         Ok(partners.service.responses().iter().any(|response| response.node == node && response.is_go()).then_some(()))
     })
     .await?;
@@ -75,7 +75,7 @@ async fn between_go_and_lock(partners: &mut Partners, node: &str) -> Result<()> 
 }
 
 async fn stop_replicas_briefly(partners: &mut Partners, node: &str) -> Result<()> {
-    let (leader, _) = partners.maint.leader().await?.context("nobody leads")?;
+    let (leader, _) = partners.maint.leader().await?.context("no leader")?;
     for replica in REPLICAS.iter().filter(|replica| **replica != leader) {
         partners.maint.kill(replica);
     }

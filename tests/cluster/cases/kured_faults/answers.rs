@@ -1,4 +1,4 @@
-//! What kured hears, or does not hear.
+//! Cases in which the responses to kured are missing, late or failing.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::harness::maint::{ADDRESSES, MAINTENANCES, REPLICAS, describe_run};
 use crate::harness::service::Route;
 use crate::harness::{Cluster, wait};
 
-/// No replica, a Service that answers 500, and one that takes questions and answers nothing: nobody acts.
+/// No node reboots when there is no replica, when the Service returns 500, or when it never responds.
 pub async fn unavailable(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     partners.service.set(NODES[0], Route::Hang)?;
@@ -30,8 +30,8 @@ pub async fn unavailable(cluster: Arc<Cluster>) -> Result<()> {
     partners.wait_logged(NODE, "Reboot blocked: prometheus query error: server_error: server error: 500", 2).await?;
     partners.wait_logged(NODES[2], "Reboot blocked: prometheus query error", 2).await?;
     partners.wait_logged(NODES[0], "kured-reboot-in-progress", 1).await?;
-    ensure!(!partners.kureds.log(NODES[0])?.contains("Reboot blocked"), "it was answered");
-    // The connection is closed at last, and kured goes on.
+    ensure!(!partners.kureds.log(NODES[0])?.contains("Reboot blocked"), "the query received a response");
+    // Closing the connection lets kured continue.
     partners.service.set(NODES[0], Route::Forward)?;
     partners.wait_logged(NODES[0], "Reboot blocked: prometheus query error", 1).await?;
     let log = partners.log()?;
@@ -40,7 +40,7 @@ pub async fn unavailable(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[]).await
 }
 
-/// Every answer is 2 s late: kured acts on an old go, in time.
+/// Every response is delayed by 2 s, and kured still acts on the go in time.
 pub async fn slow(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::Delay(Duration::from_secs(2))).await?;
     partners.wait_end(&name, "Succeeded", "Proven").await?;
@@ -50,21 +50,24 @@ pub async fn slow(cluster: Arc<Cluster>) -> Result<()> {
     let responses = partners.service.responses();
     let go = responses.iter().rfind(|one| one.node == NODE && one.is_go()).context("no go")?;
     let late = locks[0].time.parse::<Timestamp>()?.duration_since(go.at.parse::<Timestamp>()?);
-    ensure!(late.as_millis() >= 2_000, "the lock came {late:?} after the go was made");
+    ensure!(late.as_millis() >= 2_000, "the lock was taken {late:?} after the go");
     partners.ensure_safe(&[NODE]).await
 }
 
-/// Both replicas are killed while pods go: kured hears nothing and does nothing, and the run goes on when they are back.
+/// Both replicas are killed during the drain. kured does nothing, and the run continues when they return.
 pub async fn both_replicas_down(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
-    let (_, term) = partners.maint.leader().await?.context("nobody leads")?;
+    let (_, term) = partners.maint.leader().await?.context("no leader")?;
     let errors = "Reboot blocked: prometheus query error";
     let before = partners.kureds.log(NODE)?.matches(errors).count();
     partners.maint.kill(REPLICAS[1]);
     partners.maint.kill_leader().await?;
     partners.wait_logged(NODE, errors, before + 2).await?;
-    ensure!(acquired(&partners.log()?, NODE).is_empty() && partners.booted()?.is_empty(), "it went all the same");
+    ensure!(
+        acquired(&partners.log()?, NODE).is_empty() && partners.booted()?.is_empty(),
+        "kured proceeded without a go"
+    );
     partners.start_maint().await?;
     let record = partners.wait_end(&name, "Succeeded", "Proven").await?;
     ensure!(record["status"]["term"].as_i64() > Some(term), "term {} after {term}", record["status"]["term"]);
@@ -72,7 +75,7 @@ pub async fn both_replicas_down(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// kured's question is answered no more once the node is cordoned: it never gets its go, and everything is put back.
+/// kured's queries hang once the node is cordoned. It never receives a go, and maint rolls back.
 pub async fn hangs(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
@@ -82,33 +85,33 @@ pub async fn hangs(cluster: Arc<Cluster>) -> Result<()> {
     let log = partners.log()?;
     ensure!(acquired(&log, NODE).is_empty(), "kured took its lock");
     ensure!(cordon_changes(&log, NODE) == (1, 1), "{:?}", cordon_changes(&log, NODE));
-    // It is answered again, and hears no.
+    // With the route restored, kured is blocked.
     let before = partners.kureds.log(NODE)?.matches("active alerts").count();
     partners.service.set(NODE, Route::Forward)?;
     partners.wait_logged(NODE, "active alerts", before + 2).await?;
     partners.ensure_safe(&[]).await
 }
 
-/// Somebody asks for a node that wants nothing: he hears no, and nothing comes of it.
+/// Another client queries for a node that needs no reboot. The response is a no, and no run is created.
 pub async fn stranger(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
-    // A lock that is held keeps the wish below from starting.
+    // The held lock keeps the request below from starting.
     partners.write_lock(Some(&lock_of("worker1"))).await?;
     partners.kureds.start()?;
     partners.start_maint().await?;
     for replica in ADDRESSES {
-        let body = wait::until(wait::SHORT, format!("an answer of {replica}"), || async {
+        let body = wait::until(wait::SHORT, format!("a response from {replica}"), || async {
             query_for(replica, "worker3").await.map(Some)
         })
         .await?;
         ensure!(body.contains("nothing is planned for it yet"), "{body}");
     }
-    // What kured itself asks later becomes a record; by then the stranger's question would have become one too.
+    // Once kured's later query has created a Maintenance, the earlier query would have created one too.
     partners.kureds.set_reboot_required(NODE, true)?;
     partners.wait_request(NODE).await?;
     let records = cluster.any_client().await?.list(MAINTENANCES).await?;
     let of: Vec<&Value> = records.iter().map(|record| &record["spec"]["nodeName"]).collect();
-    ensure!(of == [NODE], "there are records of {of:?}");
+    ensure!(of == [NODE], "found Maintenances for {of:?}");
     let log = partners.log()?;
     ensure!(log.evictions().is_empty(), "evicted: {:?}", log.evictions());
     ensure!(NODES.iter().all(|node| log.cordons(node).is_empty()), "something was cordoned");
@@ -116,7 +119,7 @@ pub async fn stranger(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// kured's question for a node, by whoever runs this.
+/// Sends kured's query for a node from the test process.
 async fn query_for(replica: SocketAddr, node: &str) -> Result<String> {
     let stream = TcpStream::connect(replica).await?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;

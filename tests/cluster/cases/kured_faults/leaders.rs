@@ -1,4 +1,4 @@
-//! Leaders that die while kured is asked for.
+//! Cases in which the leader dies during a kured run.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use crate::harness::maint::describe_run;
 use crate::harness::service::Route;
 use crate::harness::wait;
 
-/// Every phase before the end.
+/// All non-terminal phases.
 const PHASES: [&str; 8] =
     ["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling"];
 
-/// One run, and its leader is killed in each phase: nothing is done twice.
+/// The leader is killed in each phase of one run, and no step is repeated.
 pub async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_blocked(&cluster).await?;
     let mut killed = Vec::new();
@@ -35,7 +35,7 @@ pub async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// A wish that stays one: another node holds the lock.
+/// Starts a request that stays pending because another node holds the lock.
 async fn start_blocked(cluster: &Arc<Cluster>) -> Result<(super::Partners, String)> {
     super::workload(cluster, 2).await?;
     let mut partners = super::installed(cluster, &[]).await?;
@@ -44,7 +44,7 @@ async fn start_blocked(cluster: &Arc<Cluster>) -> Result<(super::Partners, Strin
     Ok((partners, name))
 }
 
-/// kured has heard go and has not taken its lock yet, and another leader leads: it is that one's run from then on.
+/// The leader changes between the go and the lock. The new leader takes over the run.
 pub async fn changes(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_with_request(&cluster, Route::WithholdGo).await?;
     partners.wait_withheld(NODE, &name).await?;
@@ -58,8 +58,8 @@ pub async fn changes(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// A go is on its way when the run is cancelled, and somebody has made the lock unreadable, so that it cannot be taken:
-/// the node stays cordoned until kured shows that the go is spent, whoever leads by then.
+/// The run is cancelled while a go is in flight and the lock is unreadable, so maint cannot take it. The node stays
+/// cordoned, across a leader change, until kured shows that it has consumed the go.
 pub async fn killed_while_backing_out(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_with_request(&cluster, Route::WithholdGo).await?;
     partners.wait_withheld(NODE, &name).await?;
@@ -70,11 +70,11 @@ pub async fn killed_while_backing_out(cluster: Arc<Cluster>) -> Result<()> {
     let newer = |record: &serde_json::Value| record["status"]["term"].as_i64().is_some_and(|term| term > old);
     let record = partners.maint.wait_run(&name, "a newer term", RUN, newer).await?;
     ensure!(record["status"]["phase"] == "BackingOut", "{}", describe_run(&record));
-    ensure!(partners.log()?.uncordons(NODE).is_empty(), "uncordoned while a go was on its way");
-    // The go arrives, and kured cannot take such a lock; then it asks again and hears no.
+    ensure!(partners.log()?.uncordons(NODE).is_empty(), "uncordoned while a go was in flight");
+    // The go arrives, but kured cannot take the corrupt lock. Its next query is denied.
     let responses = partners.response_count(NODE);
     partners.service.set(NODE, Route::Forward)?;
-    wait::until(RUN, "another question", || async { Ok((partners.response_count(NODE) > responses).then_some(())) })
+    wait::until(RUN, "another query", || async { Ok((partners.response_count(NODE) > responses).then_some(())) })
         .await?;
     partners.write_lock(None).await?;
     partners.wait_end(&name, "Cancelled", "Cancelled").await?;

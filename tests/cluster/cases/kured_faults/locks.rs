@@ -1,4 +1,4 @@
-//! kured's lock in other hands.
+//! Cases in which kured's lock is held or modified by another party.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::harness::maint::{MAINTENANCES, Maint, describe_run};
 use crate::harness::service::Route;
 use crate::harness::{Cluster, wait};
 
-/// Values of the lock that are not this run's: maint says which, and starts nothing.
+/// maint reports each kind of foreign lock value and starts nothing.
 pub async fn foreign(cluster: Arc<Cluster>) -> Result<()> {
     let rows = [
         ("foreign holder", lock_of("worker3"), 3, "KuredLockHeld"),
@@ -40,8 +40,8 @@ pub async fn foreign(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[]).await
 }
 
-/// After the cordon somebody holds kured's lock, then a node that is gone does: no go is given. Once it is free, the run
-/// goes on.
+/// After the cordon, the lock is held by another node and then by a deleted node. maint gives no go, and continues once
+/// the lock is free.
 pub async fn foreign_after_cordon(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
@@ -50,7 +50,7 @@ pub async fn foreign_after_cordon(cluster: Arc<Cluster>) -> Result<()> {
         let blocks = move |record: &Value| record["status"]["findings"].to_string().contains(expected);
         partners.maint.wait_run(&name, "the lock to be named", RUN, blocks).await?;
         let observed = partners.response_count(NODE);
-        wait::until(RUN, "kured to be told no", || async {
+        wait::until(RUN, "kured to receive a no", || async {
             ensure!(
                 partners.response_count(NODE) > observed,
                 "{}",
@@ -61,14 +61,14 @@ pub async fn foreign_after_cordon(cluster: Arc<Cluster>) -> Result<()> {
         .await?;
     }
     let goes = partners.service.responses().iter().filter(|one| one.node == NODE && one.is_go()).count();
-    ensure!(goes == 0 && acquired(&partners.log()?, NODE).is_empty(), "{goes} times go");
+    ensure!(goes == 0 && acquired(&partners.log()?, NODE).is_empty(), "kured received a go {goes} times");
     partners.write_lock(None).await?;
     partners.wait_end(&name, "Succeeded", "Proven").await?;
     partners.ensure_once(NODE)?;
     partners.ensure_safe(&[NODE]).await
 }
 
-/// A gate fails while a go is on its way: maint takes the lock, and kured comes too late.
+/// A gate fails while a go is in flight. maint takes the lock before kured can.
 pub async fn withdrawn(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::WithholdGo).await?;
     withdraw(&partners, &name).await?;
@@ -78,8 +78,8 @@ pub async fn withdrawn(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[]).await
 }
 
-/// The same, and somebody wipes maint's hold while the go is on its way: maint takes it anew. After that kured gets
-/// another go, and its own lock is wiped while it drains.
+/// Like `withdrawn`, but maint's lock is wiped while the go is in flight, and maint takes it again. kured then receives
+/// another go, and its own lock is wiped during its drain.
 pub async fn wiped(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::WithholdGo).await?;
     withdraw(&partners, &name).await?;
@@ -99,7 +99,7 @@ pub async fn wiped(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// A go is on its way, a volume of another node begins to rebuild, and maint takes the lock.
+/// Starts a volume rebuild on another node while a go is in flight, and waits for maint to take the lock.
 async fn withdraw(partners: &Partners, name: &str) -> Result<()> {
     partners.wait_withheld(NODE, name).await?;
     partners.cluster.set_volume("pvc-home", Volume::Rebuilding(1)).await?;
@@ -119,17 +119,20 @@ async fn wait_maint_lock(partners: &Partners, name: &str) -> Result<()> {
     .await
 }
 
-/// The go arrives at last.
+/// Delivers the withheld go and checks that kured cannot take the lock.
 async fn deliver_stale_go(partners: &Partners) -> Result<()> {
     let late = partners.kureds.log(NODE)?.matches("Lock already held").count();
     partners.service.set(NODE, Route::Forward)?;
     partners.wait_logged(NODE, "Lock already held", late + 1).await?;
-    ensure!(acquired(&partners.log()?, NODE).is_empty() && partners.booted()?.is_empty(), "it went all the same");
+    ensure!(
+        acquired(&partners.log()?, NODE).is_empty() && partners.booted()?.is_empty(),
+        "kured proceeded despite the lock"
+    );
     Ok(())
 }
 
-/// kured would let two nodes go; maint lets one, and the other one waits for the next window. A single value under
-/// `--concurrency 2` stops everybody.
+/// kured would allow two nodes, but maint allows one, and the other waits for the next window. A single-holder lock
+/// value under `--concurrency 2` blocks all nodes.
 pub async fn two_slots(cluster: Arc<Cluster>) -> Result<()> {
     let one = AUTO.replace("max_nodes_per_window = 100", "max_nodes_per_window = 1");
     let maint = Maint::install_with(&cluster, &SHORT, &one).await?;
@@ -151,7 +154,7 @@ pub async fn two_slots(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(observed.contains("KuredLockHeld"), "{observed}");
     ensure!(partners.log()?.cordons(NODE).is_empty(), "cordoned");
     partners.write_lock(Some(&json!({ "maxOwners": 2, "locks": [] }).to_string())).await?;
-    let (record, waits) = wait::until(RUN, "one of both to be done, and the other one to wait", || async {
+    let (record, waits) = wait::until(RUN, "one node to finish and the other to wait", || async {
         let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
         let stories: Vec<String> = records.iter().map(describe_run).collect();
         let done = records.iter().find(|record| record["status"]["outcome"] == "Proven");

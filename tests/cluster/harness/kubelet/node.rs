@@ -12,7 +12,7 @@ use super::super::{now, now_micros};
 use super::{Shared, condition};
 
 const LEASE_PERIOD: Duration = Duration::from_secs(3);
-/// A node that was declared unknown meanwhile says that it is ready within so many lease renewals.
+/// The status is updated every this many Lease renewals, which also restores a node that was marked unknown.
 const STATUS_EVERY: u32 = 3;
 
 /// Registers the node and keeps it alive until the session ends.
@@ -26,7 +26,7 @@ pub(super) async fn heartbeat(shared: Arc<Shared>, boot_id: String) {
                 round += 1;
                 tokio::time::sleep(LEASE_PERIOD).await;
             }
-            // No API server, or not yet willing: a real kubelet tries again soon, too.
+            // No API server is ready. Retry soon, as a real kubelet does.
             Err(_) => tokio::time::sleep(Duration::from_millis(300)).await,
         }
     }
@@ -62,16 +62,16 @@ fn status(shared: &Shared, boot_id: &str, node: &Value) -> Value {
         ("PIDPressure", false, "KubeletHasSufficientPID"),
         ("Ready", true, "KubeletReady"),
     ] {
-        // The transition time moves only with the status: a short reboot leaves no trace in it.
+        // The transition time changes only with the status, so a short reboot leaves no trace in it.
         let before = old.iter().find(|c| c["type"] == kind && c["status"] == if desired { "True" } else { "False" });
         let since = before.and_then(|c| c["lastTransitionTime"].as_str()).unwrap_or(&now);
         let mut entry = condition(kind, desired, since);
         entry["reason"] = reason.into();
-        entry["message"] = "kubelet double".into();
+        entry["message"] = "fake kubelet".into();
         entry["lastHeartbeatTime"] = now.as_str().into();
         conditions.push(entry);
     }
-    // Room for the pods of another node, too: what is drained starts again elsewhere.
+    // Enough capacity to also take the pods of a drained node.
     let room = json!({ "cpu": "64", "memory": "256Gi", "pods": "500", "ephemeral-storage": "200Gi" });
     json!({
         "addresses": [{ "type": "InternalIP", "address": shared.address() }, { "type": "Hostname", "address": shared.name }],

@@ -1,8 +1,12 @@
-//! The node's pods: they get an address and become ready, end when deleted, finish, or make the node reboot.
+//! The fake kubelet's pod lifecycle: pods get an address, become ready, terminate, complete, or reboot the node.
 //!
-//! Annotations steer a pod: `test/start-seconds` until it runs (0.2), `test/terminate` seconds that it needs to end (0.3),
-//! `test/run-seconds` after which it has succeeded, `test/finish: "true"` makes a running one succeed,
-//! `test/ready: "false"` keeps it unready, `test/reboot-seconds` (8) for how long a pod that reboots its node keeps it down.
+//! Annotations control a pod:
+//! - `test/start-seconds`: startup time (default 0.2).
+//! - `test/terminate`: termination time in seconds (default 0.3).
+//! - `test/run-seconds`: the pod succeeds after this time.
+//! - `test/finish: "true"`: a running pod succeeds.
+//! - `test/ready: "false"`: the pod stays unready.
+//! - `test/reboot-seconds`: how long a reboot pod keeps its node down (default 8).
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -17,14 +21,14 @@ use super::super::client::Patch;
 use super::super::now;
 use super::{RebootRequest, Shared, condition};
 
-/// Pods in here reboot their node, also without the annotation.
+/// Pods in this namespace reboot their node, even without the annotation.
 const ACTIONS_NAMESPACE: &str = "maint-actions";
 const ACTION_ANNOTATION: &str = "maint.dev/reboot-action";
 
-/// A server ends a watch after 55 s; one that does not is frozen.
+/// A server closes the watch after 55 s. One that does not is frozen.
 const SILENCE: Duration = Duration::from_secs(60);
 
-/// What this session has in hand, by uid.
+/// The pods that this session is handling, by uid.
 #[derive(Default)]
 struct Known {
     started: HashSet<String>,
@@ -37,9 +41,9 @@ pub(super) async fn run(shared: Arc<Shared>, restarted: bool) {
     let mut tasks = JoinSet::new();
     let mut turn = 0;
     loop {
-        // Only the pods that were there before the boot are restarted; later lists find them started.
+        // Only pods that existed before the boot are restarted. Later lists find them already started.
         match follow(&shared, turn, restarted, &mut known, &mut tasks).await {
-            // After each watch its own server gets another chance.
+            // Prefer the local server again after each successful watch.
             Ok(()) => turn = 0,
             Err(_) => turn += 1,
         }
@@ -95,7 +99,7 @@ fn handle(shared: &Arc<Shared>, pod: Value, restarted: bool, known: &mut Known, 
     } else if phase == "Running" && annotation(&pod, "test/finish") == Some("true") {
         tasks.spawn(async move { succeed(&shared, &pod).await });
     } else if phase == "Running" && is_ready(&pod) != should_be_ready(&pod) {
-        // The node was declared unreachable and its pods unready, or the annotation changed.
+        // The pod was marked unready while the node was unreachable, or its annotation changed.
         tasks.spawn(async move { write_running(&shared, &pod, 0).await });
     }
 }
@@ -126,7 +130,7 @@ async fn write_running(shared: &Shared, pod: &Value, restarts: u64) {
     let now = now();
     let status = &pod["status"];
     let host_network = pod["spec"]["hostNetwork"] == true;
-    // A second address would be merged into podIPs and be refused.
+    // Reuse the address. A second one would be merged into podIPs and rejected.
     let ip = match status["podIP"].as_str() {
         Some(ip) => ip.to_string(),
         None if host_network => shared.address(),
@@ -163,12 +167,12 @@ async fn succeed(shared: &Shared, pod: &Value) {
     write(shared, pod, &finished(pod, Some("Succeeded"), "PodCompleted")).await;
 }
 
-/// A status whose containers have ended; `phase` stays when the pod is being deleted.
+/// A status with terminated containers. With `None`, the phase is unchanged, as for a pod being deleted.
 fn finished(pod: &Value, phase: Option<&str>, reason: &str) -> Value {
     let now = now();
     let containers: Vec<_> = entries(&pod["spec"]["containers"])
         .map(|container| {
-            // Null takes the running state away, else the merge would leave two states.
+            // Null removes the running state. Otherwise the merge would leave two states.
             let state = json!({ "running": null, "terminated": { "exitCode": 0, "reason": "Completed", "finishedAt": now, "startedAt": now } });
             json!({ "name": container["name"], "image": container["image"], "imageID": "", "ready": false, "started": false,
                 "restartCount": 0, "state": state })
@@ -198,7 +202,7 @@ async fn end(shared: &Shared, pod: &Value) {
     }
     let options = json!({ "gracePeriodSeconds": 0, "preconditions": { "uid": pod["metadata"]["uid"] } });
     loop {
-        // 404 and 409 (another pod by now) are as good as 200.
+        // 404 and 409 (the pod was replaced) also mean that it is gone.
         match shared.request(Method::DELETE, &path(pod), "application/json", Some(&options)).await {
             Ok(response) if response.status.is_success() || matches!(response.status.as_u16(), 404 | 409) => return,
             _ => tokio::time::sleep(Duration::from_millis(500)).await,
@@ -206,7 +210,7 @@ async fn end(shared: &Shared, pod: &Value) {
     }
 }
 
-/// Writes a pod's status, again until an API server took it or says that the pod is gone.
+/// Writes a pod's status, retrying until it is accepted or the pod is gone.
 async fn write(shared: &Shared, pod: &Value, body: &Value) {
     let path = format!("{}/status", path(pod));
     loop {

@@ -1,4 +1,4 @@
-//! The kubelet's HTTPS port: health, a log line, and the 404 that tells a fresh connection that the path is whole.
+//! The fake kubelet's HTTPS server: health, pod logs, and the 404 that shows a fresh connection reached the kubelet.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use super::Shared;
 
 const PORT: u16 = 10250;
 
-/// Demands a client certificate of the cluster's authority, as a kubelet without anonymous access does.
+/// Requires a client certificate from the cluster CA, like a kubelet without anonymous access.
 pub(super) fn tls(index: usize, pki: &Pki) -> Result<Arc<rustls::ServerConfig>> {
     let provider = Arc::new(ring::default_provider());
     let mut roots = RootCertStore::empty();
@@ -40,7 +40,7 @@ pub(super) fn tls(index: usize, pki: &Pki) -> Result<Arc<rustls::ServerConfig>> 
     Ok(Arc::new(config))
 }
 
-/// Serves until it is dropped, and its connections with it.
+/// Serves until dropped, which also closes all connections.
 pub(super) async fn serve(shared: Arc<Shared>) {
     let mut connections = JoinSet::new();
     loop {

@@ -1,4 +1,4 @@
-//! Finds the nodes that run an etcd member, from whatever the cluster shows.
+//! Discovers the nodes that run an etcd member.
 
 use super::CONDITION;
 use crate::api::{Evidence, Reason, SourceId};
@@ -14,18 +14,19 @@ pub(super) struct Member<'a> {
     pub signal: Signal<'a>,
 }
 
-/// What shows a member's health, in addition to its node's.
+/// The indicator of a member's health, in addition to the health of its node.
 #[derive(Clone, Copy)]
 pub(super) enum Signal<'a> {
     /// The node condition of k3s and RKE2.
     Condition,
-    /// kubeadm's static pod; none if it is missing.
+    /// kubeadm's static pod, or `None` if it is missing.
     StaticPod(Option<&'a Pod>),
-    /// Nothing: etcd is a system service. On Talos each API server uses only its local member, so `/readyz` covers it.
+    /// No indicator, because etcd is a system service. On Talos, each API server uses only its local member, so
+    /// `/readyz` covers it.
     NodeOnly,
 }
 
-/// The members. None, with an unknown in the draft, if some of them may be missing.
+/// Finds the members. Returns `None` and adds an unknown to the draft if the list may be incomplete.
 pub(super) fn find<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
@@ -34,7 +35,7 @@ pub(super) fn find<'a>(
     let declared = &input.settings.control_plane.etcd_members;
     if let Some(name) = declared.iter().find(|name| !node_exists(input, name)) {
         let message = format!("[control_plane] etcd_members names {name}, which is not a node of this cluster");
-        let evidence = Evidence::new("the configuration", "control_plane.etcd_members", name, "names of nodes");
+        let evidence = Evidence::new("the configuration", "control_plane.etcd_members", name, "node names");
         draft.unknown(Reason::EtcdMembersUnknown, message, evidence);
         return None;
     }
@@ -46,7 +47,7 @@ pub(super) fn find<'a>(
         pods.retain(|pod| pod.is_component("etcd"));
     }
     let pod_on = |node: &Node| pods.iter().copied().find(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
-    // A member whose manifest was lost has no pod, and still counts towards the quorum.
+    // A member whose manifest was lost has no pod but still counts toward quorum.
     let is_stacked = nodes.items.iter().any(|node| node.is_control_plane() && pod_on(node).is_some());
     let signal = |node: &Node| match pod_on(node) {
         _ if has_voter_condition(node) => Some(Signal::Condition),
@@ -63,7 +64,8 @@ pub(super) fn find<'a>(
     Some(nodes.items.iter().filter_map(|node| Some(Member { node, signal: signal(node)? })).collect())
 }
 
-/// Explains a cluster without members, and warns if its nodes may run etcd all the same. None for a managed control plane.
+/// Explains why no member was found, and warns if the nodes may still run etcd. Returns `None` for a managed control
+/// plane.
 pub(super) fn explain_absence(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
@@ -91,12 +93,12 @@ pub(super) fn explain_absence(
     }
 }
 
-/// Whether k3s or RKE2 reports on the node's member.
+/// Whether k3s or RKE2 reports the status of the node's member.
 pub(crate) fn has_voter_condition(node: &Node) -> bool {
     node.condition(CONDITION).is_some()
 }
 
-/// Whether the Node object itself marks a member, by label or by condition.
+/// Whether a label or a condition marks the node as a member.
 pub(crate) fn is_marked(node: &Node) -> bool {
     node.is_etcd() || has_voter_condition(node)
 }

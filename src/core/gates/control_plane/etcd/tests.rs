@@ -1,4 +1,4 @@
-//! The quorum on distributions without the node condition of k3s and RKE2.
+//! Tests for quorum on distributions without the `EtcdIsVoter` condition of k3s and RKE2.
 
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::gates::control_plane::GATE;
 use crate::gates::static_pods::tests::{crash, mirror_pod};
 use crate::gates::testing::{Case, NODES, World};
 
-/// The first nodes are control-plane nodes, and nothing shows etcd.
+/// The first `count` nodes are control-plane nodes without any sign of etcd.
 fn servers(count: usize) -> World {
     let mut world = World::healthy();
     for (index, node) in world.of(Nodes).iter_mut().enumerate() {
@@ -46,8 +46,8 @@ fn declared(members: &[&str]) -> Case {
 
 #[test]
 fn discovers_members_on_each_distribution() {
-    const KEPT: &str = "2 of 3 etcd voters are healthy without worker2";
-    const LOST: &str = "1 of 2 etcd voters are healthy without worker2";
+    const KEPT: &str = "2 of 3 etcd voters healthy without worker2";
+    const LOST: &str = "1 of 2 etcd voters healthy without worker2";
     const UNDECLARED: &str = "set etcd_members or external_datastore";
     #[rustfmt::skip]
     let rows: Vec<(&str, Case, Status, &str)> = vec![

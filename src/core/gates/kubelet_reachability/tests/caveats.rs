@@ -1,4 +1,4 @@
-//! What is said and allowed beside the verdict: the baseline, the probe's weakness, the age of a large sweep.
+//! Tests for the baseline note, the weak-probe caveat and the age limit of a large sweep.
 
 use jiff::SignedDuration;
 
@@ -15,7 +15,7 @@ fn reports_a_path_that_broke_during_the_run_as_new() {
         let mut case = case(moment, ONE_BROKEN_PATH);
         case.run = Some(RunContext { baseline, ..RunContext::default() });
         let message = case.evaluate(&GATE).message;
-        assert_eq!(message.contains("no pair was broken when the run began"), new, "{moment}: {message}");
+        assert_eq!(message.contains("no path was broken when the run started"), new, "{moment}: {message}");
     }
 }
 

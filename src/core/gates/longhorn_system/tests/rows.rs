@@ -1,4 +1,4 @@
-//! The rows.
+//! The test rows for gate `longhorn-system`.
 
 mod drain;
 mod healthy;
@@ -7,7 +7,6 @@ mod parts;
 
 use super::*;
 
-/// All of them.
 pub(super) fn all() -> Vec<Row> {
     [healthy::HEALTHY, parts::MEMBERS, parts::MANAGERS, drain::SHARES, drain::DRAIN, moments::MOMENTS].concat()
 }

@@ -1,35 +1,36 @@
-//! No gap in a blocking cluster makes it fine: each path of each document is deleted, nulled and retyped in turn.
+//! Checks that a corrupt document never unblocks the gate. Each path of each document is deleted, nulled and retyped in
+//! turn.
 
 use super::*;
 use crate::facts::{Facts, Item, Listed, Observation, Source};
 use crate::gates::testing::mutation::mutations;
 
-/// What may go without a stop: the row, how what was done ends, and why that is right.
+/// Mutations that may unblock the gate: the row name, the suffixes of the mutation descriptions, and the justification.
 const ALLOWED: &[(&str, &[&str], &str)] = &[
     (
         "isRebuilding alone",
         &["/rebuildStatus deleted", "/rebuildStatus nulled", "worker3:10000 deleted"],
-        "the map is nullable, and without the entry nothing is being rebuilt; in real life mode WO tells too",
+        "the map is nullable and no entry means no rebuild; a real engine also reports mode WO",
     ),
     (
         "Standby: restoring right now",
         &["/restoreStatus deleted", "/restoreStatus nulled", "worker1:10000 deleted"],
-        "the map is nullable, and without the entry nothing is being restored",
+        "the map is nullable and no entry means no restore",
     ),
     (
         "switching over",
         &["/switchoverState deleted", "/switchoverState nulled"],
-        "Longhorn before 1.12 does not know the field",
+        "Longhorn before 1.12 does not have the field",
     ),
     (
-        "B26: the other copy is on a cordoned node",
+        "the other replica is on a cordoned node",
         &["/spec/unschedulable deleted", "/spec/unschedulable nulled"],
-        "the API leaves false out",
+        "the API omits false",
     ),
     (
-        "the other copy of a detached volume is on a cordoned node",
+        "the other replica of a detached volume is on a cordoned node",
         &["/spec/unschedulable deleted", "/spec/unschedulable nulled"],
-        "the API leaves false out",
+        "the API omits false",
     ),
 ];
 
@@ -47,7 +48,7 @@ fn replace_item<S: Source>(listed: &mut Listed<S>, index: usize, document: &Valu
     value[index] = S::item(document);
 }
 
-/// The kinds, their documents, and how one of them is put into the facts.
+/// For each kind: its name, its documents, and a function that replaces one of them in the facts.
 const KINDS: [(&str, Documents, Replace); 5] = [
     ("volume", |w| &w.docs.volumes, |f, index, document| replace_item(&mut f.longhorn_volumes, index, document)),
     ("replica", |w| &w.docs.replicas, |f, index, document| replace_item(&mut f.longhorn_replicas, index, document)),
@@ -56,7 +57,7 @@ const KINDS: [(&str, Documents, Replace); 5] = [
     ("node", |w| &w.nodes, |f, index, document| replace_item(&mut f.nodes, index, document)),
 ];
 
-/// Whether a document is of this volume; nodes and settings are of all.
+/// Whether a document belongs to this volume. Nodes and settings apply to all volumes.
 fn applies_to_volume(kind: &str, document: &Value, volume: &str) -> bool {
     match kind {
         "volume" => document["metadata"]["name"] == volume,
@@ -89,11 +90,16 @@ fn corrupt_fields_never_unblock() {
             }
         }
     }
-    assert!(attempts > 10_000, "only {attempts} gaps were tried");
-    assert!(unblocked.is_empty(), "{} of {attempts} gaps make it fine:\n{}", unblocked.len(), unblocked.join("\n"));
+    assert!(attempts > 10_000, "only {attempts} mutations were tried");
+    assert!(
+        unblocked.is_empty(),
+        "{} of {attempts} mutations unblock the gate:\n{}",
+        unblocked.len(),
+        unblocked.join("\n")
+    );
 }
 
-/// A good item that was put back must be good: a slip here would let every row pass as malformed.
+/// A restored item must decode. Otherwise every row would pass only because an item is malformed.
 #[test]
 fn restored_items_decode() {
     let world = World::new();

@@ -1,4 +1,4 @@
-//! The rows.
+//! The test rows for gate `longhorn-volumes`.
 
 mod degraded;
 mod healthy;
@@ -8,7 +8,6 @@ mod replicas;
 
 use super::*;
 
-/// All of them.
 pub(in super::super) fn all() -> Vec<Row> {
     [
         healthy::HEALTHY,

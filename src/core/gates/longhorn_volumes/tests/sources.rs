@@ -1,4 +1,4 @@
-//! Sources that do not answer.
+//! Tests for sources that are missing, unreadable or stale.
 
 use super::*;
 use crate::facts::{FailureKind, Observation};
@@ -19,7 +19,12 @@ fn handles_unavailable_sources() {
             Status::NotApplicable,
             Reason::NotInstalled,
         ),
-        ("not asked", |c| c.facts.longhorn_volumes = Observation::NotAsked, Status::NotApplicable, Reason::NotAsked),
+        (
+            "not requested",
+            |c| c.facts.longhorn_volumes = Observation::NotAsked,
+            Status::NotApplicable,
+            Reason::NotAsked,
+        ),
         (
             "replicas without volumes",
             |c| c.facts.longhorn_volumes = absent(c),
@@ -31,7 +36,7 @@ fn handles_unavailable_sources() {
         ("engines absent", |c| c.facts.longhorn_engines = absent(c), Status::Unknown, Reason::ObservationFailed),
         ("settings absent", |c| c.facts.longhorn_settings = absent(c), Status::Unknown, Reason::ObservationFailed),
         (
-            "replicas not asked",
+            "replicas not requested",
             |c| c.facts.longhorn_replicas = Observation::NotAsked,
             Status::Unknown,
             Reason::ObservationFailed,
@@ -39,7 +44,12 @@ fn handles_unavailable_sources() {
         ("engines forbidden", |c| c.facts.longhorn_engines = failed(c), Status::Unknown, Reason::ObservationFailed),
         ("settings forbidden", |c| c.facts.longhorn_settings = failed(c), Status::Unknown, Reason::ObservationFailed),
         ("nodes forbidden", |c| c.facts.nodes = failed(c), Status::Unknown, Reason::ObservationFailed),
-        ("attachments only add a time", |c| c.facts.volume_attachments = failed(c), Status::Pass, Reason::Passed),
+        (
+            "attachments only supply a timestamp",
+            |c| c.facts.volume_attachments = failed(c),
+            Status::Pass,
+            Reason::Passed,
+        ),
         ("too old", |c| c.now += jiff::SignedDuration::from_secs(31), Status::Unknown, Reason::ObservationStale),
     ];
     for (name, change, status, reason) in ROWS {
@@ -58,7 +68,7 @@ fn block_takes_precedence_over_unreadable_source() {
         ("nodes", |c| c.facts.nodes = failed(c), |w| w.fail("pvc-a", "worker3", 9), DEGRADED_REASON),
         ("settings", |c| c.facts.longhorn_settings = failed(c), |w| w.fail("pvc-a", "worker3", 9), DEGRADED_REASON),
         (
-            "engines, and the last copy on the target",
+            "engines, with the last replica on the target",
             |c| c.facts.longhorn_engines = failed(c),
             |w| w.docs.attach("pvc-d", "worker1", &["worker2"]),
             Reason::LonghornLastReplicaOnTarget,

@@ -1,23 +1,23 @@
-//! Objects by the nodes whose answers they can change; namespaces do as well as nodes.
+//! Indexes objects by the nodes whose findings they can affect. The index also works with namespaces as keys.
 
 use std::collections::BTreeMap;
 
-/// Whose answer an object can change.
+/// The nodes whose findings an object can affect.
 pub(crate) enum Affects<'a> {
-    /// That of every node.
+    /// Every node.
     All,
-    /// Those of these nodes.
+    /// Only these nodes.
     Nodes(Vec<&'a str>),
 }
 
 impl<'a> Affects<'a> {
-    /// Everybody if something is wrong with it whoever asks, else the nodes that it is on.
+    /// All nodes if the object has a problem regardless of the target, otherwise the given nodes.
     pub fn of(has_problem: bool, nodes: impl IntoIterator<Item = &'a str>) -> Self {
         if has_problem { Self::All } else { Self::Nodes(nodes.into_iter().collect()) }
     }
 }
 
-/// A list of which each node gets its part without a walk through all of it.
+/// A list from which each node gets its items without a full scan.
 pub(crate) struct AffectedIndex<'a, T> {
     global: Vec<(usize, T)>,
     by_node: BTreeMap<&'a str, Vec<(usize, T)>>,
@@ -39,7 +39,7 @@ impl<'a, T: Copy> AffectedIndex<'a, T> {
         grouped
     }
 
-    /// What concerns a node, each once, in the order of the list.
+    /// The items that affect a node, without duplicates and in list order.
     pub fn of(&self, node: &str) -> Vec<T> {
         let own = self.by_node.get(node).into_iter().flatten();
         self.global.iter().chain(own).copied().collect::<BTreeMap<_, _>>().into_values().collect()

@@ -1,4 +1,4 @@
-//! All nodes at once get word for word what each gets when it is asked alone.
+//! Tests that batch evaluation gives exactly the same findings as evaluating each node separately.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget,
 use crate::gates::testing::*;
 use crate::matrix::{Cell, CellVerdict};
 
-/// Rows bend something at `w1`; the last two are the samples.
+/// Each row mutates `w1`. The last two workers are the samples.
 const WORKERS: [&str; 6] = ["w1", "w10", "w2", "w3", "w4", "w5"];
 
 fn on(node: &str, mut pod: Value) -> Value {
@@ -100,7 +100,7 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("has the lock", |w| w.named(DaemonSets, "kured")["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#})),
     ("another kured", |w| w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x")),
     ("has all DNS", |w| *w.of(EndpointSlices) = vec![dns_slice(&[dns_endpoint("a", "w1"), dns_endpoint("b", "w1")])]),
-    ("a sick agent", |w| w1(w, NetworkAgentPods)["status"]["conditions"][0]["status"] = json!("False")),
+    ("an unhealthy agent", |w| w1(w, NetworkAgentPods)["status"]["conditions"][0]["status"] = json!("False")),
     ("agents need it", |w| w.named(DaemonSets, "cilium")["spec"]["template"]["spec"]["containers"][0]["env"] = json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}])),
     ("a bare pod", |w| w1(w, TargetPods)["metadata"]["ownerReferences"] = json!([])),
     ("a malformed pod", |w| w1(w, TargetPods)["spec"] = json!(1)),
@@ -113,17 +113,17 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
         w.of(CnpgPods).push(on("w1", pod("db-1")));
     }),
-    ("an only copy", |w| volume(w, "only", "w2", &["w1"])),
+    ("a single replica", |w| volume(w, "only", "w2", &["w1"])),
     ("degraded", |w| w.named(LonghornVolumes, "v")["status"]["robustness"] = json!("degraded")),
     ("engine v2", |w| w.named(LonghornVolumes, "v")["spec"]["dataEngine"] = json!("v2")),
     ("shared", |w| w.named(LonghornVolumes, "v")["spec"]["accessMode"] = json!("rwx")),
     ("purging", |w| w.named(LonghornEngines, "v-e-0")["status"]["purgeStatus"] = json!({"a": {"isPurging": true}})),
     ("by hand", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "longhorn-api", "w1"))),
     ("a snapshot", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "snapshot-controller", "w1"))),
-    ("a sick manager", |w| w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error")),
+    ("an unhealthy manager", |w| w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error")),
     ("a foreign engine", |w| *w.named(LonghornInstanceManagers, "instance-manager-w1") = instance_manager("w1", &["v-e-0"])),
     ("evicting", |w| w1(w, LonghornNodes)["spec"]["evictionRequested"] = json!(true)),
-    ("no node of Longhorn", |w| w1(w, LonghornNodes)["metadata"]["name"] = json!("other")),
+    ("not a Longhorn node", |w| w1(w, LonghornNodes)["metadata"]["name"] = json!("other")),
 ];
 
 #[test]
@@ -132,7 +132,7 @@ fn batch_matches_per_node_evaluation() {
     for (row, mutate) in ROWS {
         let mut world = world();
         mutate(&mut world);
-        assert!(assert_same_findings(row, case(&mut world, CellVerdict::Green)) != healthy, "{row} bends nothing");
+        assert!(assert_same_findings(row, case(&mut world, CellVerdict::Green)) != healthy, "{row} changes nothing");
         let variants: [fn(&mut Case); 4] = [
             |case| case.settings.limits.max_unavailable = 2,
             |case| case.settings.limits.ignore_nodes = vec!["w1".to_owned()],

@@ -1,7 +1,7 @@
-//! Gates about the cluster say the same at the start to every worker that is well, but for its name.
+//! Shares one finding among all healthy workers for the cluster-wide gates at `start`.
 //!
-//! Nodes that stand out for a gate are asked one by one. Of the others two are asked, and only if their answers agree
-//! the rest gets the same. A gate opts in with `Options::batch`.
+//! A gate's outlier nodes are evaluated individually. Two of the other nodes are sampled, and their finding is reused
+//! only if it is the same apart from the node name. A gate opts in with `Options::batch`.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::facts::Node;
 use crate::gates::control_plane::etcd;
 use crate::gates::{GateInput, GateSpec};
 
-/// The answer for each input; none where the gate has to be asked for each.
+/// Returns the finding for each input, or `None` if the gate must be evaluated per node.
 pub(super) fn check_each(
     gate: &GateSpec,
     no_target: &GateInput<'_>,
@@ -20,7 +20,7 @@ pub(super) fn check_each(
     let workers = no_target.facts.nodes.good().filter(|node| is_ordinary_worker(no_target, node));
     let plain: BTreeSet<&str> =
         workers.map(|node| node.metadata.name.as_str()).filter(|name| !special.contains(name)).collect();
-    // From the end, since sentences and evidence name the first nodes of a list.
+    // Sample from the end, because messages and evidence name the first nodes of a list.
     let mut samples = inputs.iter().rev().filter(|input| plain.contains(input.target));
     let (one, other) = (samples.next()?, samples.next()?);
     let (model, second_sample) = ((gate.check)(one), (gate.check)(other));
@@ -32,7 +32,7 @@ pub(super) fn check_each(
     (finding_for(other.target) == second_sample).then(|| inputs.iter().map(result).collect())
 }
 
-/// A worker that counts like any other.
+/// Whether the node is an ordinary worker.
 fn is_ordinary_worker(no_target: &GateInput<'_>, node: &Node) -> bool {
     let ignored = no_target.settings.limits.ignore_nodes.contains(&node.metadata.name);
     !node.is_control_plane() && !etcd::is_marked(node) && !ignored
@@ -43,7 +43,7 @@ pub(crate) fn nodes_that<'a>(input: &GateInput<'a>, matches: impl Fn(&Node) -> b
     input.facts.nodes.good().filter(|node| matches(node)).map(|node| node.metadata.name.as_str()).collect()
 }
 
-/// The finding of one node, said to another.
+/// Copies a finding and replaces the node name in it.
 fn retarget(finding: &Finding, from: &str, to: &str) -> Finding {
     let mut finding = finding.clone();
     let evidence = finding.evidence.iter_mut();
@@ -54,12 +54,12 @@ fn retarget(finding: &Finding, from: &str, to: &str) -> Finding {
     finding
 }
 
-/// Names of nodes are DNS subdomains.
+/// Node names are DNS subdomains.
 pub(crate) fn is_name_boundary(c: char) -> bool {
     !c.is_ascii_alphanumeric() && c != '-' && c != '.'
 }
 
-/// A text with another name wherever a node's name stands as a whole: `worker1` is not in `worker10`.
+/// Replaces each complete occurrence of a node name. For example, `worker1` does not match `worker10`.
 pub(crate) fn replace_node_name(text: &str, from: &str, to: &str) -> String {
     let mut new = String::with_capacity(text.len());
     for word in text.split_inclusive(is_name_boundary) {

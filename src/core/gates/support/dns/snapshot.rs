@@ -1,4 +1,4 @@
-//! What one look shows of DNS, in a form on which later changes of slices can be counted without another look.
+//! A snapshot of cluster DNS. Later EndpointSlice changes can be counted against it without another full read.
 
 use std::collections::BTreeSet;
 
@@ -14,23 +14,23 @@ use crate::facts::{EndpointSlice, Facts};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::{Draft, GateInput};
 
-/// Who answers DNS, by one look.
+/// The DNS endpoints at one observation.
 #[derive(Debug, Clone)]
 pub(crate) struct DnsSnapshot {
     /// The slices of the DNS Services.
     pub slices: Vec<EndpointSlice>,
-    /// Names of those Services; none where pods are counted instead.
+    /// The names of the DNS Services. Empty if pods are counted instead.
     services: BTreeSet<String>,
-    /// Nodes that are down while an endpoint on them still says ready.
+    /// Nodes that are down but still have a ready endpoint.
     down: BTreeSet<String>,
-    /// Endpoints that counted.
+    /// The number of endpoints that counted.
     ready: usize,
 }
 
 impl DnsSnapshot {
-    /// None where the number cannot be told for certain.
+    /// Takes a snapshot. Returns `None` if the endpoint count is uncertain.
     pub(crate) fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Self> {
-        // The count depends on no node and no scope.
+        // The count does not depend on the target or the scope.
         let (strategy, moment, trigger) = (Strategy::CordonOnly, Moment::Settle, Trigger::Manual);
         let scope = &Scope { name: String::new(), strategy, reboots: false };
         let input = &GateInput { facts, settings, target: "", scope, strategy, moment, trigger, run: None, now };
@@ -50,17 +50,17 @@ impl DnsSnapshot {
         })
     }
 
-    /// Whether an endpoint that says ready was not counted because of its node.
+    /// Whether a ready endpoint was excluded because its node is down.
     pub(crate) fn has_endpoint_on_down_node(&self) -> bool {
         !self.down.is_empty()
     }
 
-    /// Whether a slice is one of the DNS Services.
+    /// Whether a slice belongs to a DNS Service.
     pub(crate) fn covers(&self, slice: &EndpointSlice) -> bool {
         slice.metadata.labels.get(LABEL_SERVICE_NAME).is_some_and(|name| self.services.contains(name))
     }
 
-    /// How many endpoints count if the slices are these, and the nodes as they were.
+    /// Counts the endpoints in these slices, using the node states from the snapshot.
     pub(crate) fn ready_with<'a>(&self, slices: impl Iterator<Item = &'a EndpointSlice>) -> usize {
         if self.services.is_empty() {
             return self.ready;

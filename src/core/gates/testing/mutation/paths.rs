@@ -1,10 +1,10 @@
-//! The ways to spoil one path of a JSON document. It needs `serde_json` alone, so that tests outside this package
-//! include it too.
+//! Generates single-path mutations of a JSON document. This file depends only on `serde_json`, so that tests in other
+//! packages can include it.
 
 use serde_json::{Value, json};
 
-/// Every variant of a document with one member or list entry deleted, set to null, or given another type. The text
-/// names the JSON pointer and the deed: `/spec/replicas nulled`.
+/// Every variant of a document with one member or list entry deleted, set to null or given another type. Each
+/// description has the JSON pointer and the mutation, such as `/spec/replicas nulled`.
 pub(crate) fn mutations(document: &Value) -> Vec<(String, Value)> {
     let mut all = Vec::new();
     for pointer in pointers(document) {
@@ -21,7 +21,7 @@ pub(crate) fn mutations(document: &Value) -> Vec<(String, Value)> {
     all
 }
 
-/// The JSON pointers of all that is in a document, members before what holds them.
+/// The JSON pointers of all values in a document, children before their parents.
 pub(crate) fn pointers(document: &Value) -> Vec<String> {
     let mut all = Vec::new();
     collect(document, "", &mut all);
@@ -49,12 +49,12 @@ fn without(document: &Value, pointer: &str) -> Value {
     match changed.pointer_mut(parent).expect("a parent") {
         Value::Object(map) => drop(map.remove(&key.replace("~1", "/").replace("~0", "~"))),
         Value::Array(list) => drop(list.remove(key.parse().expect("an index"))),
-        _ => unreachable!("only these have members"),
+        _ => unreachable!("only objects and arrays have members"),
     }
     changed
 }
 
-/// The other type that a careless reader would most easily take for the right one.
+/// A value of the wrong type that a lenient parser is most likely to accept.
 fn retyped(value: &Value) -> Value {
     match value {
         Value::String(_) | Value::Null => json!(7),

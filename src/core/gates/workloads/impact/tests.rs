@@ -1,4 +1,4 @@
-//! The warnings of gate `workloads`: each picture warns, and each small change to it that makes it fine does not.
+//! Tests for the warnings of gate `workloads`. Each fixture warns, and each listed fix removes the warning.
 
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ fn evaluate(world: &World, settings: &str) -> Finding {
     case.evaluate(&GATE)
 }
 
-/// The world with one field of the first document of a source set.
+/// Copies the world and sets one field in the first document of a source.
 fn with(world: &World, source: SourceId, pointer: &str, value: Value) -> World {
     let mut world = world.clone();
     let (parent, key) = pointer.rsplit_once('/').expect("a pointer");
@@ -39,11 +39,11 @@ fn warns(world: &World, settings: &str, reason: Reason, fixes: &[(SourceId, &str
     assert_eq!((finding.status, finding.reason, finding.evidence.len()), (Status::Warn, reason, 1), "{finding:?}");
     for (source, pointer, value) in fixes {
         let finding = evaluate(&with(world, *source, pointer, value.clone()), settings);
-        assert_eq!(finding.message, "no pod of worker2 would be lost", "{source} {pointer} {value}");
+        assert_eq!(finding.message, "no pod on worker2 would be lost", "{source} {pointer} {value}");
     }
 }
 
-/// A live reader lists this much of the source, and what it cannot understand of it is told.
+/// Asserts which part of the source is listed, and that a malformed item in it causes a warning.
 #[track_caller]
 fn assert_depends_on(world: &World, source: SourceId, namespace: &str, labels: &str) {
     let mut world = world.clone();
@@ -144,7 +144,7 @@ fn capacity_on_other_nodes() {
             json!({"nodeName": node, "containers": [{"resources": {"requests": {"cpu": "1", "memory": "2Gi"}}}]});
         pod
     };
-    // Each node holds one of them, and worker1 is taken.
+    // Each node fits one such pod, and worker1 is already full.
     let mut world = World::healthy();
     *world.of(TargetPods) = vec![requesting_pod("a", "worker2"), requesting_pod("b", "worker2")];
     world.of(OtherPods).push(requesting_pod("c", "worker1"));
@@ -166,6 +166,6 @@ fn capacity_on_other_nodes() {
         evaluate(&world, "workloads.capacity_max_nodes = 2"),
         evaluate(&with(&world, Nodes, memory, json!("much")), ""),
     ] {
-        assert!(finding.message.ends_with("room on other nodes was not counted"), "{finding:?}");
+        assert!(finding.message.ends_with("capacity on other nodes was not checked"), "{finding:?}");
     }
 }

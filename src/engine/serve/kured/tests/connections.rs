@@ -1,4 +1,4 @@
-//! The same over real connections on the loopback.
+//! Tests the query handler over real loopback connections.
 
 use std::net::SocketAddr;
 
@@ -8,13 +8,13 @@ use tokio::net::{TcpListener, TcpStream};
 use super::*;
 use crate::serve::{accept, routes};
 
-/// The question as kured was seen to send it.
+/// A request captured from kured.
 const KURED_REQUEST: &str = "POST /kured/worker2/api/v1/query HTTP/1.1\r\nHost: maint.maint.svc\r\n\
     User-Agent: Go-http-client/1.1\r\nContent-Length: 36\r\nContent-Type: application/x-www-form-urlencoded\r\n\
     Accept-Encoding: gzip\r\n\r\nquery=ALERTS&time=1796026226.5580864";
-/// Longer than any answer may take.
+/// Longer than any response may take.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// An answer within a second, and a machine that is busy with other tests; the exact figure is asked in virtual time.
+/// The one-second limit plus slack for a busy machine. The exact limit is tested in simulated time.
 const MAX_LATENCY: Duration = Duration::from_millis(2_500);
 
 async fn listening(fixture: &Fixture) -> SocketAddr {
@@ -28,7 +28,7 @@ async fn connect(address: SocketAddr) -> TcpStream {
     TcpStream::connect(address).await.expect("a connection")
 }
 
-/// One answer: status and body. None where the connection was closed.
+/// Reads the status and body of one response. Returns `None` if the connection was closed.
 async fn read_response(fixture: &Fixture, stream: &mut TcpStream) -> Option<(u16, String)> {
     let mut seen = Vec::new();
     let read = async {
@@ -48,7 +48,7 @@ async fn read_response(fixture: &Fixture, stream: &mut TcpStream) -> Option<(u16
             }
         }
     };
-    fixture.env.clock.timeout(READ_TIMEOUT, read).await.expect("no answer, and no end")
+    fixture.env.clock.timeout(READ_TIMEOUT, read).await.expect("no response, and the connection is still open")
 }
 
 async fn send_query(fixture: &Fixture, stream: &mut TcpStream, request: &str) -> (u16, String) {
@@ -69,13 +69,13 @@ async fn one_connection_serves_repeated_queries_with_any_method() {
     fixture.change(|world| world.records.clear());
     for _ in 0..2 {
         let (status, text) = send_query(&fixture, &mut stream, KURED_REQUEST).await;
-        assert!(status == 200 && text.starts_with("maint: worker2 was asked for a moment ago"), "{status} {text}");
+        assert!(status == 200 && text.starts_with("maint: worker2 was just queried"), "{status} {text}");
     }
     let get = "GET /kured/worker2/api/v1/query?query=ALERTS&time=1796026226.558 HTTP/1.1\r\nHost: m\r\n\r\n";
     assert_eq!(send_query(&fixture, &mut stream, get).await.0, 200);
     let put = KURED_REQUEST.replace("POST", "PUT");
     assert_eq!(send_query(&fixture, &mut stream, &put).await.0, 200, "never 405");
-    // A header says nothing of who asks.
+    // A header cannot change the sender's address.
     let forwarded = KURED_REQUEST.replace("Host:", "X-Forwarded-For: 10.42.1.7\r\nHost:");
     assert_eq!(send_query(&fixture, &mut stream, &forwarded).await.0, 200);
     assert!(fixture.fake.writes().iter().all(|write| !write.contains("Kured")), "{:?}", fixture.fake.writes());
@@ -93,12 +93,12 @@ async fn rejects_invalid_requests_with_a_message() {
         (
             "too long",
             KURED_REQUEST.replace("Content-Length: 36", "Content-Length: 5000") + &"x".repeat(5000 - 36),
-            "the question is longer",
+            "the request body is larger",
         ),
         (
-            "never whole",
+            "incomplete body",
             KURED_REQUEST.replace("Content-Length: 36", "Content-Length: 37"),
-            "the question did not arrive",
+            "the request body did not arrive",
         ),
     ];
     for (row, request, expected) in rows {
@@ -141,7 +141,7 @@ async fn responds_within_a_second_while_the_api_hangs() {
     let (_, text) = send_query(&fixture, &mut stream, KURED_REQUEST).await;
     let took = fixture.env.clock.instant().duration_since(started);
     assert!(took < MAX_LATENCY, "{took:?}");
-    assert_eq!(text, "maint: the API server did not answer in time for worker2");
+    assert_eq!(text, "maint: the API server did not respond in time for worker2");
     println!("figure kured.answer_while_api_hangs {} ms", took.as_millis());
 }
 
@@ -162,6 +162,6 @@ async fn fetch_ignores_redirects_and_limits_the_body() {
     assert_eq!(get("/large").await, Err("an answer of more than 4 MiB".to_owned()));
     let clock = fixture.env.clock.clone();
     fixture.owner.stop(&clock, Duration::from_secs(5)).await.expect("all ended");
-    let refused = get("/alerts").await.expect_err("nobody listens");
+    let refused = get("/alerts").await.expect_err("the port is closed");
     assert!(!refused.contains("alerts"), "no part of the URL: {refused}");
 }

@@ -1,4 +1,4 @@
-//! What is answered, and when.
+//! Tests the content and timing of responses.
 
 use super::*;
 
@@ -6,19 +6,19 @@ use super::*;
 async fn a_grant_requires_a_fresh_read() {
     let fixture = Fixture::simulated();
     assert_eq!(fixture.query(KURED).await, "go");
-    // As after a drain that failed: kured asks again at once.
-    let again = "maint: worker2 was asked for a moment ago; only a fresh look can say go";
+    // kured queries again immediately, as it does after a failed drain.
+    let again = "maint: worker2 was just queried; a grant requires a fresh check";
     assert_eq!(fixture.query(KURED).await, again);
     fixture.wait_for_rate_limit().await;
     fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = json!({"epoch": 2}));
     assert_eq!(fixture.query(KURED).await, "maint: worker2: its go was withdrawn");
-    // The record was withdrawn between the two, and memory knows the refusal only.
+    // The grant is valid again, but the cache still holds the refusal.
     fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = Value::Null);
     assert_eq!(fixture.query(KURED).await, "maint: worker2: its go was withdrawn");
     fixture.wait_for_rate_limit().await;
     assert_eq!(fixture.query(KURED).await, "go");
     assert_eq!(fixture.fake.reads.load(Ordering::SeqCst), 3);
-    // The leader is lost: nobody renews what it granted.
+    // Without a leader, the grant is not renewed.
     fixture.env.clock.sleep(Duration::from_secs(30)).await;
     assert!(fixture.query(KURED).await.starts_with("maint: worker2: its go ended at "));
 }
@@ -31,7 +31,7 @@ async fn a_timeout_is_a_refusal() {
         let started = fixture.env.clock.instant();
         let reply = fixture.handler.respond("worker2", KURED).await;
         assert_eq!(fixture.env.clock.instant().duration_since(started), BUDGET, "{delay:?}");
-        assert_eq!(verdict(&reply), "maint: the API server did not answer in time for worker2", "{delay:?}");
+        assert_eq!(verdict(&reply), "maint: the API server did not respond in time for worker2", "{delay:?}");
     }
     let fixture = Fixture::simulated();
     fixture.change(|world| world.delay = Duration::from_millis(799));
@@ -53,7 +53,7 @@ async fn concurrent_queries_cause_few_reads() {
     assert!(texts.iter().all(|text| text == "go" || text.starts_with("maint: ")));
     let most = fixture.fake.max_concurrent.load(Ordering::SeqCst);
     assert!(most <= MAX_CONCURRENT_READS, "{most}");
-    // The same node, known by now.
+    // The same node, which is now in the cache.
     fixture.wait_for_rate_limit().await;
     let before = fixture.fake.reads.load(Ordering::SeqCst);
     let queries = (0..500).map(|_| {
@@ -90,9 +90,9 @@ async fn queries_prometheus_only_before_a_grant() {
     let rows: [(&str, Option<Result<(u16, String), String>>, &str); 5] = [
         ("no alerts", Some(vector("")), "go"),
         ("an alert", Some(vector(alert)), "maint: alerts of Prometheus: NodeDown"),
-        ("refused", Some(Err("refused".to_owned())), "maint: Prometheus could not be asked: refused"),
+        ("refused", Some(Err("refused".to_owned())), "maint: cannot query Prometheus: refused"),
         ("500", Some(Ok((500, String::new()))), "maint: Prometheus answered 500 without JSON"),
-        ("hangs", None, "maint: Prometheus could not be asked: no answer within 0.5 s"),
+        ("hangs", None, "maint: cannot query Prometheus: no response within 0.5s"),
     ];
     for (row, answer, expected) in rows {
         let prometheus = |settings: &mut Settings| settings.kured.prometheus = "http://prometheus:9090/".to_owned();

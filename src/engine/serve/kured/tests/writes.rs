@@ -1,8 +1,8 @@
-//! What is written because of a question.
+//! Tests the writes that result from a query.
 
 use super::*;
 
-/// Without a record; the annotation that kured sets before it asks is there or not.
+/// Removes all Maintenances. `annotated` controls the annotation that kured sets before it queries.
 fn no_record(fixture: &Fixture, annotated: bool) {
     fixture.change(|world| {
         world.records.clear();
@@ -57,7 +57,7 @@ async fn records_a_query_only_if_it_adds_information() {
     let no = "maint: worker2 is drained, waits for the first question after the cordon";
     fixture.query(KURED).await;
     assert_eq!(fixture.fake.writes(), [format!("asked worker2-1 1 Kured {no}")]);
-    // What was written is in the record; nothing is news until the epoch is raised.
+    // The Maintenance now has the annotation. No further write is needed until the epoch increases.
     let asked = json!({"at": fixture.env.clock.now(), "answer": no, "epoch": 1, "source": "kured"}).to_string();
     fixture.change(|world| world.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": asked}));
     fixture.wait_for_rate_limit().await;
@@ -85,7 +85,7 @@ async fn the_response_does_not_wait_for_writes() {
     let fixture = Fixture::simulated();
     no_record(&fixture, false);
     let started = fixture.env.clock.instant();
-    // Nobody answers at the metrics' address.
+    // The metrics endpoint hangs.
     fixture.handler.respond("worker2", OTHER).await;
     assert_eq!(fixture.env.clock.instant().duration_since(started), Duration::ZERO);
     assert_eq!(fixture.env.tasks.count(), 1);

@@ -1,10 +1,10 @@
-//! Flags and locks that many rows have.
+//! Flags and lock values shared by the tests.
 
 use std::time::Duration;
 
 use crate::fakes::kured::settings::Settings;
 
-/// Period one minute, as in the scenarios.
+/// A period of one minute, as in the scenarios.
 pub fn minute() -> Settings {
     Settings { period: Duration::from_secs(60), ..Settings::default() }
 }
@@ -21,7 +21,7 @@ pub fn measured() -> Settings {
     }
 }
 
-/// The same, with maint at the other end.
+/// Adds maint's URL to the settings.
 pub fn gated(settings: Settings) -> Settings {
     Settings { prometheus_url: measured().prometheus_url, ..settings }
 }

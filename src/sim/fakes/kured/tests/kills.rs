@@ -1,4 +1,4 @@
-//! A process that is killed at any of its effects: what the next one makes of it.
+//! Kills the process at each of its effects and checks how its successor recovers.
 
 use super::flags::measured;
 use super::world::World;
@@ -19,13 +19,13 @@ fn a_kill_at_any_effect_ends_with_one_reboot_and_a_free_lock() {
     let count = |life: u64| baseline.effects.iter().filter(|entry| entry.life == life).count();
     let mut points = 0;
     for life in [1, 2] {
-        // Of the endless loop after the return two ticks are enough.
+        // Two ticks of the endless loop after the reboot are enough.
         for index in 0..count(life).min(60) {
             let world = simulate(Some((life, index)));
             let effect = baseline.effects.iter().filter(|entry| entry.life == life).nth(index).expect("an effect");
             let row = format!("life {life}, effect {index}: {}", effect.what);
             assert_eq!((world.rebooted().as_str(), world.lock()), ("a", None), "{row}");
-            // Killed between the write of the lock and the reboot, it is the start-up that uncordons and releases.
+            // If the process is killed between taking the lock and rebooting, the next startup uncordons and releases.
             assert!(!world.is_cordoned("a"), "{row}");
             assert!(!world.is_in_progress("a"), "{row}");
             points += 1;

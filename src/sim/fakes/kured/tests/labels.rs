@@ -1,4 +1,4 @@
-//! Effects and requests in a few words.
+//! Short labels for effects and requests.
 
 use crate::fakes::kured::Effect;
 use crate::fakes::kured::calls::Call;

@@ -1,4 +1,4 @@
-//! The lock's two formats, expiry and the three operations, as Go's decoder and kured's code have them.
+//! Tests of the lock's two formats, expiry and three operations, as kured and Go's decoder implement them.
 
 use std::time::Duration;
 

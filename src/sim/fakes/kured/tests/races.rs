@@ -1,4 +1,4 @@
-//! The races R1 to R17: of each, what kured does in it.
+//! Tests of kured's behavior in races with maint and other writers.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ fn started_world(seed: u64, nodes: &[&str], settings: &Settings, lock: Option<&s
 }
 
 const ROWS: &[Row] = &[
-    ("R1 a grant meets a start-up: consumed, and the lock is free", |row| {
+    ("a restart consumes a grant and frees the lock", |row| {
         let mut world = started_world(1, &["a", "b"], &minute(), Some(HOLD));
         world.set_lock(Some(&lock_of("a", false)));
         world.restart("a");
@@ -28,7 +28,7 @@ const ROWS: &[Row] = &[
         world.run(70);
         assert!(world.lock().is_some(), "{row}: the next one takes it");
     }),
-    ("R2 after a release the next of the waiting goes within a period", |row| {
+    ("after a release, the next waiting node reboots within one period", |row| {
         let mut world = started_world(2, &["a", "b", "c"], &minute(), Some(HOLD));
         world.set_lock(Some(&lock_of("a", false)));
         world.run(1200);
@@ -37,23 +37,23 @@ const ROWS: &[Row] = &[
         let next = world.reboots[1].at.duration_since(released).as_secs_f64();
         assert!(next < 61.0, "{row}: {next}");
     }),
-    ("R3 maint dies between grant and take-back: as R2", |row| {
+    ("if maint dies before it takes the lock back, the next node reboots", |row| {
         let mut world = started_world(3, &["a", "b"], &minute(), Some(HOLD));
         world.set_lock(Some(&lock_of("a", true)));
         world.run(1200);
         assert_eq!((world.rebooted().as_str(), world.cordoned().as_str()), ("a b", "a"), "{row}: b is not gated");
     }),
-    ("R4 a revoked lock within the drain delay stops nothing", |row| {
+    ("revoking the lock during the drain delay does not stop the reboot", |row| {
         let settings = Settings { drain_delay: Duration::from_secs(30), ..minute() };
         let mut world = started_world(4, &["a"], &settings, Some(HOLD));
         world.set_lock(Some(&lock_of("a", false)));
         assert!(world.run_until(61, |world| world.has_logged("a", "Delaying drain for 30s")), "{row}");
-        assert!(!world.is_cordoned("a"), "{row}: nothing is seen yet");
+        assert!(!world.is_cordoned("a"), "{row}: not cordoned yet");
         world.set_lock(Some(HOLD));
         world.run(35);
         assert_eq!((world.rebooted(), world.lock()), ("a".to_owned(), Some(HOLD.to_owned())), "{row}");
     }),
-    ("R5 a drain without a limit holds; with a TTL another starts, and the first stays cordoned", |row| {
+    ("an unlimited drain keeps the lock until its TTL; another node starts, and the first stays cordoned", |row| {
         let settings = Settings { lock_ttl: Duration::from_secs(200), ..minute() };
         let mut world = World::new(5, &["a", "b"], &settings);
         world.stuck_pod("a");
@@ -67,10 +67,10 @@ const ROWS: &[Row] = &[
         assert!(world.holds(second), "{row}: expired");
         world.free_stuck_pod(first);
         world.run(300);
-        assert_eq!(world.rebooted(), first, "{row}: half drained all the while");
-        assert!(world.is_cordoned(first) && world.holds(second), "{row}: it came back not holding");
+        assert_eq!(world.rebooted(), first, "{row}: half drained throughout");
+        assert!(world.is_cordoned(first) && world.holds(second), "{row}: it returned without the lock");
     }),
-    ("R6 a holder without a node blocks for ever", |row| {
+    ("a lock held by a deleted node blocks forever", |row| {
         let ghost = lock_of("gone", false);
         let mut world = started_world(6, &["a"], &minute(), Some(&ghost));
         world.run(7200);
@@ -79,7 +79,7 @@ const ROWS: &[Row] = &[
         world.run(61);
         assert_eq!(world.rebooted(), "a", "{row}: cleared");
     }),
-    ("R7 cordoned when it acquires: never uncordoned again", |row| {
+    ("a node that is cordoned when it takes the lock is never uncordoned", |row| {
         let mut world = started_world(7, &["a"], &gated(minute()), None);
         world.cordon("a");
         world.open.insert("a".to_owned());
@@ -88,22 +88,22 @@ const ROWS: &[Row] = &[
         world.run(400);
         assert_eq!((world.rebooted().as_str(), world.cordoned().as_str(), world.lock()), ("a a", "a", None), "{row}");
     }),
-    ("R8 concurrency 1 and 2 on one annotation freeze the first kind", |row| {
+    ("mixing concurrency 1 and 2 blocks the process with concurrency 1", |row| {
         let mut world = World::new(8, &["a", "b"], &minute());
         world.set_lock(Some(r#"{"maxOwners":2,"locks":[]}"#));
         world.host("b").settings.concurrency = 2;
         world.restart("b");
         world.run(1200);
-        assert_eq!(world.rebooted(), "b", "{row}: only the second kind");
+        assert_eq!(world.rebooted(), "b", "{row}: only the process with concurrency 2 reboots");
         assert!(world.has_logged("a", "Lock already held: "), "{row}");
     }),
-    ("R9 a lock that is wiped is free for all", |row| {
+    ("any node can take a deleted lock", |row| {
         let mut world = started_world(9, &["a"], &minute(), Some(HOLD));
         world.set_lock(None);
         world.run(62);
         assert_eq!(world.rebooted(), "a", "{row}");
     }),
-    ("R10 replaced during its drain: uncordons and releases; cordoned before: only releases", |row| {
+    ("a restart during the drain releases the lock, and uncordons unless the node was already cordoned", |row| {
         for cordoned in [false, true] {
             let mut world = started_world(10, &["a"], &gated(minute()), None);
             world.stuck_pod("a");
@@ -119,7 +119,7 @@ const ROWS: &[Row] = &[
             assert_eq!(world.rebooted(), "", "{row}");
         }
     }),
-    ("R11 it goes on by itself when nobody answers after the lock", |row| {
+    ("kured continues if maint stops responding after the lock is taken", |row| {
         let mut world = started_world(11, &["a"], &gated(minute()), None);
         world.open.insert("a".to_owned());
         world
@@ -127,7 +127,7 @@ const ROWS: &[Row] = &[
         world.run(400);
         assert_eq!((world.rebooted().as_str(), world.lock(), world.cordoned().as_str()), ("a", None, ""), "{row}");
     }),
-    ("R12 the annotation stays if it does not hold at its start", |row| {
+    ("the annotation stays if kured does not hold the lock at startup", |row| {
         let mut world = started_world(12, &["a"], &measured(), None);
         world.open.insert("a".to_owned());
         world.when(|world| !world.reboots.is_empty(), |world| world.set_lock(Some(HOLD)));
@@ -135,7 +135,7 @@ const ROWS: &[Row] = &[
         assert_eq!(world.rebooted(), "a", "{row}");
         assert!(world.is_in_progress("a") && world.is_cordoned("a"), "{row}");
     }),
-    ("R13 a taint that meets another writer ends the process", |row| {
+    ("a conflicting taint patch is fatal", |row| {
         let settings = Settings { taint: measured().taint, ..minute() };
         let mut world = World::new(13, &["a"], &settings);
         world.set_lock(Some(HOLD));
@@ -148,7 +148,7 @@ const ROWS: &[Row] = &[
         world.run(10);
         assert_eq!(world.starts.len(), 2, "{row}");
     }),
-    ("R14 no ticks while it waits to release", |row| {
+    ("no ticks during the release delay", |row| {
         let settings = Settings { lock_release_delay: Duration::from_secs(900), ..measured() };
         let mut world = started_world(14, &["a"], &settings, None);
         world.open.insert("a".to_owned());
@@ -160,7 +160,7 @@ const ROWS: &[Row] = &[
         world.run(15);
         assert_eq!(world.lock(), None, "{row}");
     }),
-    ("R15 an open gate when a drain fails: taken again at once", |row| {
+    ("after a failed drain with an open gate, the lock is taken again immediately", |row| {
         let settings = Settings { drain_timeout: Duration::from_secs(70), ..gated(minute()) };
         let mut world = started_world(15, &["a"], &settings, None);
         world.stuck_pod("a");
@@ -171,7 +171,7 @@ const ROWS: &[Row] = &[
         let again = world.locks.iter().find(|(at, lock)| lock.is_some() && *at > failed).expect("taken again").0;
         assert!(again.duration_since(failed).as_secs_f64() < 0.3, "{row}");
     }),
-    ("R16 its API server goes away: it exits and is deaf for a while", |row| {
+    ("when its API server is down, kured exits and sends no queries for a while", |row| {
         let mut world = started_world(16, &["a"], &measured(), None);
         world.host("a").api_down = true;
         world.run(30);
@@ -179,11 +179,10 @@ const ROWS: &[Row] = &[
         assert!(world.has_logged("a", "FATAL"), "{row}");
         let died = world.starts.last().expect("a start").at;
         world.run(130);
-        let queried_at =
-            world.calls.iter().find(|entry| entry.what == "ASK" && entry.at > died).expect("a question").at;
+        let queried_at = world.calls.iter().find(|entry| entry.what == "ASK" && entry.at > died).expect("a query").at;
         assert!(queried_at.duration_since(died).as_secs_f64() > 40.0, "{row}");
     }),
-    ("R17 an answer that never comes freezes it without a word", |row| {
+    ("a hanging response freezes kured silently", |row| {
         let mut world = started_world(17, &["a"], &measured(), None);
         world.answers.insert("a".to_owned(), QueryResponse::Hang);
         world.run(25);
@@ -202,7 +201,7 @@ fn kured_behaves_as_expected_in_every_race() {
 
 #[test]
 fn api_outage_at_startup_is_retried_and_can_leave_the_lock_held() {
-    // Away for less than five minutes at the start: the lock is read again every 5 s, and the phase is whole.
+    // An outage under five minutes: kured retries the read every 5 seconds and completes the startup phase.
     let mut world = World::new(20, &["a"], &minute());
     world.set_lock(Some(&lock_of("a", false)));
     world.host("a").api_down = true;
@@ -210,7 +209,7 @@ fn api_outage_at_startup_is_retried_and_can_leave_the_lock_held() {
     world.host("a").api_down = false;
     world.run_until(10, |world| world.lock().is_none());
     assert_eq!((world.lock(), world.starts.len()), (None, 1));
-    // Away for longer: given up after 5 min; the taint helper then ends the process, and the phase repeats.
+    // A longer outage: kured gives up after five minutes, the taint helper exits, and the startup phase repeats.
     let mut world = World::new(21, &["a"], &minute());
     world.set_lock(Some(&lock_of("a", false)));
     world.host("a").api_down = true;
@@ -222,7 +221,8 @@ fn api_outage_at_startup_is_retried_and_can_leave_the_lock_held() {
     world.host("a").api_down = false;
     world.run_until(200, |world| world.lock().is_none());
     assert_eq!((world.lock().is_none(), world.rebooted()), (true, String::new()));
-    // Back exactly between the two: the phase is skipped, and the lock stays until the loop finds itself holding.
+    // The outage ends between those two reads: the startup phase is skipped, and the lock stays until the loop tests
+    // it.
     let mut world = World::new(22, &["a"], &minute());
     world.set_lock(Some(&lock_of("a", false)));
     world.host("a").required = false;
@@ -236,7 +236,7 @@ fn api_outage_at_startup_is_retried_and_can_leave_the_lock_held() {
 fn conflicts_are_retried_every_second_without_a_limit() {
     let mut world = started_world(23, &["a"], &minute(), Some(HOLD));
     world.set_lock(None);
-    // Somebody writes the DaemonSet just before each of twenty attempts.
+    // Another client writes the DaemonSet just before each of twenty attempts.
     for round in 0..20 {
         world.when(
             move |world| {

@@ -1,4 +1,4 @@
-//! What a tick costs: every request of it, in order.
+//! Tests of the requests that each tick sends, in order.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use super::flags::{lock_of, measured, minute};
 use super::world::World;
 use crate::fakes::kured::settings::Settings;
 
-/// Requests and questions of one node since a point of the log.
+/// A node's requests and queries since a position in the log.
 fn since(world: &World, node: &str, mark: usize) -> Vec<String> {
     world.calls[mark..].iter().filter(|entry| entry.node == node).map(|entry| entry.what.clone()).collect()
 }

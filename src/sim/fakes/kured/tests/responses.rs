@@ -1,4 +1,5 @@
-//! The table of answers: go, blocked with its log text, stuck for ever; and what the client does before it judges.
+//! Tests whether each response allows a reboot, blocks it with a log line, or hangs kured. Also tests redirects and
+//! fallbacks.
 
 use crate::fakes::kured::log;
 use crate::fakes::kured::response::{ClientAction, QueryResponse, Verdict, client_action, evaluate};
@@ -9,9 +10,9 @@ const ERROR: &str = "Reboot blocked: prometheus query error: ";
 
 enum Expected {
     Go,
-    /// The whole text.
+    /// The complete text.
     Logs(&'static str),
-    /// The beginning; what follows is a decoder's.
+    /// The prefix. The rest comes from the decoder.
     Error(&'static str),
     Stuck,
 }
@@ -61,7 +62,7 @@ fn rows() -> Vec<(&'static str, QueryResponse, Expected)> {
         ),
         ("pending", one("maint: no", "pending", "\"1\""), Logs("Reboot blocked: 1 active alerts: [maint: no]")),
         (
-            "what Answer::no makes",
+            "the blocking response helper",
             QueryResponse::block("maint: no"),
             Logs("Reboot blocked: 1 active alerts: [maint: no]"),
         ),
@@ -153,7 +154,7 @@ fn rows() -> Vec<(&'static str, QueryResponse, Expected)> {
                 "Reboot blocked: prometheus query error: Post \"http://maint.maint.svc:8090/kured/node-1/api/v1/query\": dial tcp maint.maint.svc:8090: i/o timeout",
             ),
         ),
-        ("accepted, never answered", QueryResponse::Hang, Stuck),
+        ("accepted, no response", QueryResponse::Hang, Stuck),
     ]
 }
 

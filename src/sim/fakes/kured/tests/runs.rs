@@ -1,4 +1,5 @@
-//! The runs V1 to V12 of the real process: three nodes that want a reboot, closed gate, period 20 s.
+//! Reproduces measured runs of the real kured: three nodes that need a reboot, a closed gate, and a period of 20
+//! seconds.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ fn open(world: &mut World, node: &str) {
     world.open.insert(node.to_owned());
 }
 
-/// The gate closes that much after the lock named the node.
+/// Closes the gate this many seconds after the node takes the lock.
 fn close_after_lock(world: &mut World, node: &'static str, seconds: f64) {
     world.when(move |world| world.holds(node), move |world| world.later(seconds, |world| world.open.clear()));
 }
@@ -50,14 +51,14 @@ fn started_at(world: &World, node: &str) -> Timestamp {
 pub type Row = (&'static str, fn(&str));
 
 pub const ROWS: &[Row] = &[
-    ("V1 closed, then node-2 goes", |row| {
+    ("gate closed, then opened for node-2", |row| {
         let mut world = started_world(101, &measured());
         for node in NODES {
             let blocked = world.log_lines(node, "Reboot blocked: 1 active alerts: [maint: not now]").count();
             assert_eq!(blocked, world.requests(node, "ASK").count(), "{row}: {node}");
             assert!(blocked >= 3 && world.is_in_progress(node) && !world.has_taint(node), "{row}: {node}");
-            let first = world.clock(world.requests(node, "ASK").next().expect("a question").at);
-            assert!((40.0..120.0).contains(&first), "{row}: first question after {first} s");
+            let first = world.clock(world.requests(node, "ASK").next().expect("a query").at);
+            assert!((40.0..120.0).contains(&first), "{row}: first query after {first}s");
         }
         assert_eq!(world.lock(), None, "{row}");
         world.pod("node-2", "web-1");
@@ -74,7 +75,7 @@ pub const ROWS: &[Row] = &[
         assert!((30.0..90.5).contains(&back), "{row}: released {back} s after the start");
         assert!(!world.is_in_progress("node-2") && world.is_in_progress("node-1"), "{row}");
     }),
-    ("V2 cordoned before, then go", |row| {
+    ("node cordoned before the gate opens", |row| {
         let mut world = started_world(102, &measured());
         world.cordon("node-1");
         world.run(25);
@@ -85,7 +86,7 @@ pub const ROWS: &[Row] = &[
         assert!(world.locks.iter().flat_map(|(_, lock)| lock).all(|lock| lock.contains(":true}")), "{row}");
         assert!(!world.is_in_progress("node-1") && !world.has_logged("node-1", "Uncordoning"), "{row}");
     }),
-    ("V3 edited 34 ms after the lock", |row| {
+    ("lock edited 34ms after it is taken", |row| {
         let mut world = started_world(103, &measured());
         world.pod("node-1", "web-1");
         open(&mut world, "node-1");
@@ -95,7 +96,7 @@ pub const ROWS: &[Row] = &[
         assert_eq!((world.rebooted().as_str(), world.cordoned().as_str()), ("node-1", "node-1"), "{row}");
         assert_eq!(world.lock(), None, "{row}");
     }),
-    ("V4 two at once, both edited", |row| {
+    ("two nodes at once, both entries edited", |row| {
         let mut world = started_world(104, &Settings { concurrency: 2, ..measured() });
         for node in ["node-1", "node-2"] {
             open(&mut world, node);
@@ -113,12 +114,12 @@ pub const ROWS: &[Row] = &[
         assert_eq!(world.reboots.len(), 2, "{row}");
         assert_eq!(world.cordoned(), "node-1 node-2", "{row}");
         assert_eq!(world.lock().as_deref(), Some(r#"{"maxOwners":2,"locks":[]}"#), "{row}");
-        // The second one dropped what it does not know and kept the edit of the first.
+        // The second process dropped the unknown field and kept the edit to the first entry.
         let both = world.locks.iter().flat_map(|(_, lock)| lock).find(|lock| lock.matches("nodeID").count() == 2);
         let both = both.expect("both in the lock");
         assert!(!both.contains("here") && both.contains(r#""unschedulable":true"#), "{row}: {both}");
     }),
-    ("V5 a budget of 0 and the gate left open", |row| {
+    ("a budget of 0 with the gate left open", |row| {
         let mut world = started_world(105, &short_drain());
         world.stuck_pod("node-1");
         world.cordon("node-1");
@@ -137,7 +138,7 @@ pub const ROWS: &[Row] = &[
         world.run(120);
         assert_eq!((world.lock(), world.cordoned().as_str()), (None, ""), "{row}");
     }),
-    ("V6 edited, closed, and a budget of 0", |row| {
+    ("a budget of 0 with the lock edited and the gate closed", |row| {
         let mut world = started_world(106, &short_drain());
         world.stuck_pod("node-1");
         open(&mut world, "node-1");
@@ -146,7 +147,7 @@ pub const ROWS: &[Row] = &[
         world.run(120);
         assert_eq!((world.rebooted().as_str(), world.cordoned().as_str(), world.lock()), ("", "", None), "{row}");
         assert_eq!(world.log_lines("node-1", "Draining node").count(), 1, "{row}: no second try");
-        // The limiter lets ten leave at once and five a second: 101 were measured in 20 s.
+        // The rate limiter allows a burst of ten, then five per second. The real kured sent 101 requests in 20 seconds.
         let requests = world.requests("node-1", "POST eviction").count();
         assert!((95..=111).contains(&requests), "{row}: {requests} evictions");
         println!("figure kured.refused_evictions_20_s {requests} requests");
@@ -154,7 +155,7 @@ pub const ROWS: &[Row] = &[
         let after = world.log_lines("node-1", "Reboot blocked").filter(|entry| entry.at > released_at(&world)).count();
         assert!(after >= 3, "{row}: blocked {after} times");
     }),
-    ("V7 closed during a drain that works", |row| {
+    ("gate closed during a successful drain", |row| {
         let mut world = started_world(107, &measured());
         for index in 0..110 {
             world.pod("node-1", &format!("web-{index}"));
@@ -167,7 +168,7 @@ pub const ROWS: &[Row] = &[
         assert!((22.0..29.0).contains(&took), "{row}: {took} s, 25 s measured");
         println!("figure kured.drain_110_pods {took:.1} s");
     }),
-    ("V8 its API server stops while it is blocked", |row| {
+    ("the API server stops while kured is blocked", |row| {
         let mut world = started_world(108, &measured());
         world.host("node-3").api_down = true;
         assert!(world.run_until(25, |world| world.has_logged("node-3", "FATAL")), "{row}");
@@ -182,13 +183,13 @@ pub const ROWS: &[Row] = &[
         let first =
             |what| world.calls.iter().find(|entry| entry.node == "node-3" && entry.at > start && entry.what == what);
         let silent = seconds(start, first("GET daemonset").expect("a request").at);
-        let until_query = seconds(start, first("ASK").expect("a question").at);
+        let until_query = seconds(start, first("ASK").expect("a query").at);
         assert!(
             (30.0..90.0).contains(&silent) && (40.0..120.0).contains(&until_query),
             "{row}: {silent}, {until_query}"
         );
     }),
-    ("V9 multi JSON is left over", |row| {
+    ("a leftover multi lock", |row| {
         let mut world = World::new(109, &NODES, &measured());
         world.set_lock(Some(r#"{"maxOwners":2,"locks":[]}"#));
         for node in NODES {
@@ -198,9 +199,9 @@ pub const ROWS: &[Row] = &[
         let lines = world.logs.iter().filter(|entry| entry.what == "Lock already held: ").count();
         assert!(lines > 50 && world.has_taint("node-1") && world.rebooted().is_empty(), "{row}: {lines}");
         world.set_lock(None);
-        assert!(world.run_until(21, |world| world.lock().is_some()), "{row}: cured at the next tick");
+        assert!(world.run_until(21, |world| world.lock().is_some()), "{row}: recovers at the next tick");
     }),
-    ("V10 the reboot command fails", |row| {
+    ("the reboot command fails", |row| {
         let mut world = started_world(110, &measured());
         world.host("node-1").reboot_fails = true;
         let boot = world.node("node-1")["status"]["nodeInfo"]["bootID"].clone();
@@ -214,7 +215,7 @@ pub const ROWS: &[Row] = &[
         assert!((30.0..90.1).contains(&after), "{row}: {after} s");
         assert!(world.is_in_progress("node-1"), "{row}: the sentinel is still there");
     }),
-    ("V11 a stranger cordons just before the lock", |row| {
+    ("another client cordons just before the lock is taken", |row| {
         let mut world = started_world(111, &measured());
         // After a tick of node-1, so that the next one sees the cordon when it reads the node.
         let requests = world.requests("node-1", "ASK").count();
@@ -225,7 +226,7 @@ pub const ROWS: &[Row] = &[
         world.run(300);
         assert_eq!((world.rebooted().as_str(), world.cordoned().as_str()), ("node-1", "node-1"), "{row}");
     }),
-    ("V12 a process is left over on the node", |row| {
+    ("a leftover process on the node", |row| {
         let mut world = started_world(112, &measured());
         world.set_lock(Some(&lock_of("manual", false)));
         let old = Settings { prometheus_url: None, ..measured() };

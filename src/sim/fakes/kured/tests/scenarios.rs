@@ -1,4 +1,4 @@
-//! Locks that others write, period one minute, nodes a and b want a reboot.
+//! Tests with locks that other clients write. Nodes a and b need a reboot, and the period is one minute.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::fakes::kured::settings::Settings;
 
 const HOLD: &str = r#"{"nodeID":"maint","metadata":{"unschedulable":false},"created":"2026-11-30T01:00:00Z","TTL":0}"#;
 
-/// Two nodes, past their start-up phases, with this lock.
+/// Two nodes that have finished startup, with this lock.
 fn started_world(seed: u64, settings: &Settings, lock: Option<&str>) -> World {
     let mut world = World::new(seed, &["a", "b"], settings);
     world.set_lock(lock);
@@ -35,7 +35,7 @@ fn failing(settings: Settings) -> Settings {
     Settings { drain_timeout: Duration::from_secs(20), ..settings }
 }
 
-/// What is left at the end: reboots in order, cordoned nodes, the lock.
+/// Asserts the final state: reboots in order, cordoned nodes and the lock.
 fn assert_final_state(row: &str, world: &World, reboots: &str, cordoned: &str, lock: Option<&str>) {
     let found = (world.rebooted(), world.cordoned(), world.lock());
     assert_eq!(found, (reboots.to_owned(), cordoned.to_owned(), lock.map(str::to_owned)), "{row}");

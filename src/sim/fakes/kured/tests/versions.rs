@@ -1,4 +1,4 @@
-//! What the ranges of releases do differently.
+//! Tests of the differences between kured releases.
 
 use std::time::Duration;
 
@@ -45,7 +45,11 @@ fn unknown_flag_is_fatal() {
         ("concurrency", with_version(Version::new(13, 2), multi.clone()), Some("unknown flag: --concurrency")),
         ("concurrency, newer", with_version(Version::new(14, 0), multi), None),
         ("drain-delay", with_version(Version::new(14, 2), delay), Some("unknown flag: --drain-delay")),
-        ("not played", with_version(Version::new(9, 0), Settings::default()), Some("kured 1.9.0 is not played")),
+        (
+            "unsupported version",
+            with_version(Version::new(9, 0), Settings::default()),
+            Some("kured 1.9.0 is not simulated"),
+        ),
     ] {
         assert_eq!(settings.startup_error().as_deref(), expected, "{row}");
         let mut world = World::new(1, &["a"], &settings);
@@ -78,7 +82,7 @@ fn blocked_ticks_differ_in_order_annotation_and_lock() {
         assert_eq!(world.holds("a"), locked, "{row}: a blocked 1.13 keeps the lock");
         world.open.insert("a".to_owned());
         world.run(200);
-        assert_eq!((world.rebooted().as_str(), world.lock()), ("a", None), "{row}: go works in all of them");
+        assert_eq!((world.rebooted().as_str(), world.lock()), ("a", None), "{row}: a grant works in every release");
     }
 }
 
@@ -91,7 +95,7 @@ fn lock_errors_are_fatal_or_logged() {
         let fatal = world.has_logged("a", "FATAL Error testing lock");
         assert_eq!(fatal, version < Version::new(16, 2), "{row}");
         assert_eq!(world.has_logged("a", "Lock already held: "), !fatal, "{row}");
-        assert_eq!(world.rebooted(), "", "{row}: nobody acquires");
+        assert_eq!(world.rebooted(), "", "{row}: no node takes the lock");
     }
 }
 
@@ -151,7 +155,7 @@ fn the_release_delay_delays_the_uncordon_since_1_16_2() {
         world.run_until(300, |world| world.has_logged("a", "Unable to cordon or drain"));
         world.run(5);
         let delayed = version >= Version::new(16, 2);
-        // 1.13 takes the lock before it asks, so its gate closes too early for a drain.
+        // 1.13 takes the lock before it queries, so its gate closes too early for a drain.
         if version.minor != 13 {
             assert_eq!((world.is_cordoned("a"), world.holds("a")), (delayed, delayed), "{row}");
         }

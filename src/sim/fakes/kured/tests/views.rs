@@ -1,4 +1,4 @@
-//! What a row looks at, and what an operator or maint does to the objects.
+//! Test helpers that inspect the objects, or change them as an operator or maint would.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ impl World {
         });
     }
 
-    /// maint's edit of the lock: the node was cordoned before.
+    /// Edits the lock as maint does, to record that the node was already cordoned.
     pub fn edit_lock(&mut self) {
         let lock = self.lock().expect("a lock").replace(r#""unschedulable":false"#, r#""unschedulable":true"#);
         self.set_lock(Some(&lock));
@@ -59,7 +59,7 @@ impl World {
         calls::annotation(self.node(node), calls::IN_PROGRESS).is_some()
     }
 
-    /// A running pod; one of kured's own DaemonSet if it is named so.
+    /// Creates a running pod. It belongs to kured's DaemonSet if its name starts with `kured`.
     pub fn pod(&mut self, node: &str, name: &str) {
         let own = name.starts_with("kured");
         let owners = if own {
@@ -75,7 +75,7 @@ impl World {
         self.store.seed(pod, self.now);
     }
 
-    /// A pod whose budget allows nothing: a drain can only run out of time.
+    /// Creates a pod whose budget allows no evictions, so a drain can only time out.
     pub fn stuck_pod(&mut self, node: &str) {
         let name = format!("stuck-{node}");
         self.pod(node, &name);
@@ -91,7 +91,7 @@ impl World {
         self.store.remove(&ObjectKey::new("policy", "poddisruptionbudgets", "default", &format!("stuck-{node}")));
     }
 
-    /// Who rebooted, in order.
+    /// The nodes that rebooted, in order.
     pub fn rebooted(&self) -> String {
         self.reboots.iter().map(|entry| entry.node.as_str()).collect::<Vec<_>>().join(" ")
     }
@@ -115,7 +115,7 @@ impl World {
         self.calls.iter().filter(move |entry| entry.node == node && entry.what == what)
     }
 
-    /// Seconds since the beginning of the world.
+    /// Seconds since the simulation started.
     pub fn clock(&self, at: Timestamp) -> f64 {
         at.duration_since(self.begin).as_secs_f64()
     }

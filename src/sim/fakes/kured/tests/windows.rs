@@ -1,4 +1,4 @@
-//! Windows as kured takes them, the mistake after midnight among them.
+//! Tests of kured's reboot windows, including its weekday bug after midnight.
 
 use crate::fakes::kured::window::{Window, WindowError};
 
@@ -7,7 +7,7 @@ fn window_uses_the_current_weekday_even_after_midnight() {
     // 2026-12-04 is a Friday.
     for (row, days, start, end, zone, rows) in [
         (
-            "the day of now counts",
+            "the current weekday applies",
             "fri",
             "22:00",
             "04:00",
@@ -25,7 +25,7 @@ fn window_uses_the_current_weekday_even_after_midnight() {
             ][..],
         ),
         (
-            "all days wrap well",
+            "a daily window spans midnight",
             "sun,mon,tue,wed,thu,fri,sat",
             "22:00",
             "04:00",
@@ -59,7 +59,7 @@ fn window_uses_the_current_weekday_even_after_midnight() {
                 ("2026-12-04T23:00:00Z", false),
             ],
         ),
-        ("no days are never", "", "0:00", "23:59:59", "UTC", &[("2026-12-04T12:00:00Z", false)]),
+        ("no days means never open", "", "0:00", "23:59:59", "UTC", &[("2026-12-04T12:00:00Z", false)]),
     ] {
         let days: Vec<String> = days.split(',').map(str::to_owned).collect();
         let window = Window::parse(&days, start, end, zone).expect(row);

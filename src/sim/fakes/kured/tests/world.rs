@@ -1,4 +1,5 @@
-//! A tiny cluster for kureds: the store, a queue of what is due, and rules that play maint and the operator.
+//! A minimal cluster for testing the fake kured: a store, an event queue, and rules that stand in for maint and the
+//! operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,17 +19,17 @@ use crate::fakes::kured::ticker::after;
 use crate::fakes::kured::{Effect, Event, Fractions, Kured, objects};
 use crate::random::Random;
 
-/// A round trip to the API server, and to the one who is asked.
+/// The round-trip time to the API server and to the blocker endpoint.
 const ROUND_TRIP: Duration = Duration::from_millis(5);
-/// From a reboot command to the end of the process.
+/// The time from a reboot command to the end of the process.
 const SHUTDOWN: Duration = Duration::from_secs(1);
 /// How long a node is down.
 const DOWN: Duration = Duration::from_secs(30);
-/// From the node's return to its kured, and from an exit to the next process.
+/// The delay before kured starts after its node returns. `RESTART` is the delay after an exit.
 const SECOND: Duration = Duration::from_secs(1);
 const RESTART: Duration = Duration::from_secs(5);
 
-/// What an operator, or maint, does once something is true.
+/// An action that the operator or maint takes when a condition becomes true.
 pub type Action = Box<dyn FnOnce(&mut World)>;
 type Condition = Box<dyn Fn(&World) -> bool>;
 
@@ -41,7 +42,7 @@ enum Task {
     Run(Action),
 }
 
-/// A node and its kureds.
+/// A node and its kured processes.
 pub struct Host {
     pub settings: Settings,
     pub required: bool,
@@ -50,7 +51,7 @@ pub struct Host {
     processes: BTreeMap<u64, Kured>,
 }
 
-/// Something that a process did.
+/// A log entry for one action of a process.
 #[derive(Debug, Clone)]
 pub struct Activity {
     pub at: Timestamp,
@@ -64,16 +65,16 @@ pub struct World {
     pub begin: Timestamp,
     pub store: Store,
     pub hosts: BTreeMap<String, Host>,
-    /// Who may go; everybody else is blocked.
+    /// The nodes that may reboot. All others are blocked.
     pub open: BTreeSet<String>,
-    /// What is answered instead, by node.
+    /// Responses that replace the default, by node.
     pub answers: BTreeMap<String, QueryResponse>,
     pub logs: Vec<Activity>,
     pub calls: Vec<Activity>,
     pub starts: Vec<Activity>,
-    /// Every effect in order, for the death of a process at each of them.
+    /// Every effect in order, so that a test can kill a process at each one.
     pub effects: Vec<Activity>,
-    /// The process of this life is killed instead of performing its n-th effect.
+    /// Kills the process with this ID instead of performing its n-th effect.
     pub die_at: Option<(u64, usize)>,
     performed: BTreeMap<u64, usize>,
     pub reboots: Vec<Activity>,
@@ -88,7 +89,7 @@ pub struct World {
 }
 
 impl World {
-    /// A cluster whose nodes want a reboot; their kureds start now.
+    /// Creates a cluster whose nodes need a reboot, and starts kured on each.
     pub fn new(seed: u64, nodes: &[&str], settings: &Settings) -> Self {
         let now: Timestamp = "2026-11-30T02:00:00Z".parse().expect("a time");
         let mut world = Self {
@@ -138,17 +139,17 @@ impl World {
         self.queue.insert((after(self.now, by), self.sequence), what);
     }
 
-    /// Does something after some seconds.
+    /// Runs an action after a delay in seconds.
     pub fn later(&mut self, seconds: f64, act: impl FnOnce(&mut Self) + 'static) {
         self.schedule(Duration::from_secs_f64(seconds), Task::Run(Box::new(act)));
     }
 
-    /// Does something as soon as it is true, once.
+    /// Runs an action once, as soon as the condition is true.
     pub fn when(&mut self, condition: impl Fn(&Self) -> bool + 'static, act: impl FnOnce(&mut Self) + 'static) {
         self.rules.push((Box::new(condition), Box::new(act)));
     }
 
-    /// One more process on a node; usually there is one.
+    /// Starts another kured process on a node.
     pub fn start(&mut self, node: &str) -> u64 {
         let settings = self.hosts[node].settings.clone();
         self.start_with(node, settings)
@@ -166,7 +167,7 @@ impl World {
         life
     }
 
-    /// Kills all processes of a node, as the container's end does; a new one starts.
+    /// Kills all processes of a node and starts a new one, like a container restart.
     pub fn restart(&mut self, node: &str) {
         self.host(node).processes.clear();
         self.schedule(SECOND, Task::Start(node.to_owned()));
@@ -255,7 +256,7 @@ impl World {
         self.schedule(ROUND_TRIP, Task::Deliver(node.to_owned(), life, Event::Api(id, reply)));
     }
 
-    /// The API server.
+    /// Handles a call as the API server.
     pub fn answer(&mut self, call: &Call) -> Reply {
         let mut request = Request::new(call.method, &call.path, &call.query);
         call.content_type.clone_into(&mut request.content_type);
@@ -270,12 +271,12 @@ impl World {
         Reply::Response { code: answer.code, body }
     }
 
-    /// Lets so many seconds pass.
+    /// Advances time by `seconds`.
     pub fn run(&mut self, seconds: u64) {
         self.run_until(seconds, |_| false);
     }
 
-    /// Lets time pass until something is true; answers whether it became so.
+    /// Advances time until the condition is true or `seconds` have passed. Returns whether it became true.
     pub fn run_until(&mut self, seconds: u64, condition_met: impl Fn(&Self) -> bool) -> bool {
         let end = after(self.now, Duration::from_secs(seconds));
         loop {
@@ -309,7 +310,7 @@ impl World {
         false
     }
 
-    /// The lock is written down, evicted pods will end, and rules fire.
+    /// Records the lock, schedules the removal of evicted pods, and fires the rules.
     fn settle(&mut self) {
         let lock = self.lock();
         if self.locks.last().map(|(_, value)| value) != Some(&lock) {

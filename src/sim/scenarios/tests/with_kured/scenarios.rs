@@ -1,4 +1,4 @@
-//! Every scenario ends exactly as it must, and breaks no invariant on the way.
+//! Every scenario with kured ends as expected and violates no invariant.
 
 use super::*;
 
@@ -32,7 +32,7 @@ fn kured_scenarios_end_as_expected() {
     assert!(bad.is_empty(), "{}", bad.join("\n\n"));
 }
 
-/// Nobody waits for the messages of the run before it, or until it looks again by itself.
+/// The next run waits neither for the previous run's notifications nor for its own next poll.
 #[test]
 fn next_run_starts_as_soon_as_the_previous_one_ends() {
     for name in crate::sample::or_full(vec!["in-order"], vec!["in-order", "nobody-hears"]) {
@@ -58,7 +58,8 @@ fn next_run_starts_as_soon_as_the_previous_one_ends() {
     }
 }
 
-/// Prints one night for people: `MAINT_SIM_KURED_NIGHT=withdrawn cargo test -p maint-sim one_kured_night -- --nocapture`.
+/// Prints one simulation: `MAINT_SIM_KURED_NIGHT=withdrawn cargo test -p maint-sim print_kured_scenario --
+/// --nocapture`.
 #[test]
 fn print_kured_scenario() {
     let name = std::env::var("MAINT_SIM_KURED_NIGHT").unwrap_or_else(|_| "in-order".to_owned());

@@ -1,5 +1,6 @@
-//! Nights with kured by chance: three nodes that want a reboot, and a third of all that can go wrong. Nothing is violated,
-//! and once it all heals each node was rebooted or there is a reason, and nothing of ours is left.
+//! Random simulations with kured: three nodes request a reboot, and about a third of the fault kinds are enabled. No
+//! invariant is violated. After the faults stop, each node has rebooted or has a stated reason, and maint leaves
+//! nothing behind.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -7,21 +8,21 @@ use super::*;
 use crate::batch::kured_end_state_failures;
 use crate::sample;
 
-/// Nights that are played; another number, and the first seed, can be asked for:
-/// `MAINT_SIM_KURED_NIGHTS=2000 cargo test --release -p maint-sim chance_over_kured -- --nocapture`.
+/// The default number of simulations. The number and the first seed can be overridden: `MAINT_SIM_KURED_NIGHTS=2000
+/// cargo test --release -p maint-sim random_kured -- --nocapture`.
 const SIMULATIONS: u64 = 150;
 
 fn run_seed(seed: u64) -> KuredResult {
     sample::block_on(simulate_random(Transport::Typed, &Chaos::of(seed)))
 }
 
-/// What is wrong with a night.
+/// The failures of a simulation.
 fn all_failures(result: &KuredResult) -> Vec<String> {
     let broken = result.violations.iter().map(|broken| format!("{broken:?}"));
     broken.chain(kured_end_state_failures(result)).collect()
 }
 
-/// What of all nights together is told.
+/// Totals over all simulations.
 #[derive(Default)]
 struct Tally {
     bad: Vec<String>,
@@ -77,12 +78,12 @@ fn random_kured_simulations_are_safe_and_clean_up() {
     });
     println!("{:#?}\n{:#?}\n{} steps", all.ends, all.injected, all.steps);
     println!("figure kured.violations {} count", all.bad.len());
-    assert!(all.bad.is_empty(), "{} bad nights\n{}", all.bad.len(), all.bad.join("\n\n"));
+    assert!(all.bad.is_empty(), "{} simulations failed\n{}", all.bad.len(), all.bad.join("\n\n"));
     println!("figure kured.nights {simulations} nights");
 }
 
-/// Prints the night of a seed for people: `MAINT_SIM_KURED_SEED=17 cargo test --release -p maint-sim
-/// a_night_of_kured_by_seed -- --nocapture`. Played twice it is the same night.
+/// Prints the simulation of a seed: `MAINT_SIM_KURED_SEED=17 cargo test --release -p maint-sim kured_seed --
+/// --nocapture`.
 #[test]
 fn kured_seed_is_deterministic() {
     let seed = env_number("MAINT_SIM_KURED_SEED", 1);

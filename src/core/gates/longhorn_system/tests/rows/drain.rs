@@ -1,54 +1,55 @@
-//! Shared volumes, and the verdict on the drain.
+//! Rows for shared volumes and the drain prediction.
 
 use super::*;
 
 pub(super) const SHARES: &[Row] = &[
     (
-        "B34: a share manager on the target",
+        "a share manager on the target",
         |w| share(w, "running"),
         start,
         WARN,
         Reason::LonghornShareOnTarget,
-        "shared volume pvc-b (media/pvc-b) is served from worker2: its clients on other nodes wait while it moves",
+        "shared volume pvc-b (media/pvc-b) is served from worker2; its clients on other nodes will stall while \
+         it moves",
     ),
     (
-        "B34: it did not come back",
+        "it did not come back",
         |w| share(w, "error"),
         settle,
         BLOCK,
         Reason::LonghornShareNotRunning,
-        "shared volume pvc-b (media/pvc-b) is attached, and its share manager is error",
+        "shared volume pvc-b (media/pvc-b) is attached, but its share manager state is error",
     ),
     (
-        "B33: it waits after the drain",
+        "it waits after the drain",
         |w| share(w, "starting"),
         handover,
         BLOCK,
         Reason::LonghornShareNotRunning,
-        "shared volume pvc-b (media/pvc-b) is attached, and its share manager is starting",
+        "shared volume pvc-b (media/pvc-b) is attached, but its share manager state is starting",
     ),
     (
-        "B34: pods want it and it is stopped",
+        "it is stopped although pods need it",
         |w| share(w, "stopped"),
         settle,
         BLOCK,
         Reason::LonghornShareNotRunning,
-        "shared volume pvc-b (media/pvc-b) is attached, and its share manager is stopped",
+        "shared volume pvc-b (media/pvc-b) is attached, but its share manager state is stopped",
     ),
 ];
 
 pub(super) const DRAIN: &[Row] = &[
     (
-        "B29: attached by hand",
+        "attached by hand",
         |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2")),
         start,
         BLOCK,
         Reason::LonghornManuallyAttached,
-        "volume pvc-c (media/pvc-c) is attached to worker2 by hand, which no drain ends: detach it there, or set \
-         detach-manually-attached-volumes-when-cordoned",
+        "volume pvc-c (media/pvc-c) is manually attached to worker2, and a drain does not detach it; detach it \
+         or enable detach-manually-attached-volumes-when-cordoned",
     ),
     (
-        "B26: the other copies are not protected",
+        "the other replicas are not protected",
         |w| {
             without_budget(w, "worker1");
             without_budget(w, "worker3");
@@ -56,11 +57,12 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornDrainRefused,
-        "Longhorn would hold the drain of worker2: replica pvc-a-r-worker2 has no pdb on another node (worker1, worker3: no \
-         instance manager that runs and has its budget), and node-drain-policy is block-if-contains-last-replica; and 2 more",
+        "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no protected peer (no running \
+         instance manager with a PodDisruptionBudget on worker1, worker3), and node-drain-policy is \
+         block-if-contains-last-replica; and 2 more",
     ),
     (
-        "B26: the one other copy is not protected",
+        "the one other replica is not protected",
         |w| {
             w.of(SourceId::LonghornReplicas).retain(|one| one["metadata"]["name"] != "pvc-a-r-worker1");
             without_budget(w, "worker3");
@@ -68,11 +70,12 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornDrainRefused,
-        "Longhorn would hold the drain of worker2: replica pvc-a-r-worker2 has no pdb on another node (worker3: no instance \
-         manager that runs and has its budget), and node-drain-policy is block-if-contains-last-replica",
+        "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no protected peer (no running \
+         instance manager with a PodDisruptionBudget on worker3), and node-drain-policy is \
+         block-if-contains-last-replica",
     ),
     (
-        "B26: the other copies are on cordoned nodes, which gate longhorn-volumes tells",
+        "the other replicas are on cordoned nodes, which gate longhorn-volumes reports",
         |w| {
             w.named(SourceId::Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
             w.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true);
@@ -83,13 +86,13 @@ pub(super) const DRAIN: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "a policy of a younger release",
+        "a policy of a newer release",
         |w| setting(w, "node-drain-policy", "ask-a-friend"),
         start,
         UNKNOWN,
         Reason::LonghornDrainRefused,
-        "whether Longhorn lets worker2 be drained cannot be told: setting node-drain-policy is `ask-a-friend`, which is no \
-         known policy",
+        "cannot determine whether Longhorn will allow the drain of worker2: setting node-drain-policy has the \
+         unknown value `ask-a-friend`",
     ),
     (
         "block-for-eviction with as many replicas as nodes",
@@ -97,7 +100,7 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornDrainRefused,
-        "Longhorn would hold the drain of worker2: replica pvc-a-r-worker2 has no other node to move to, and \
+        "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no other node to move to, and \
          node-drain-policy is block-for-eviction; and 1 more",
     ),
     (
@@ -109,10 +112,10 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         WARN,
         Reason::LonghornCordonMovesReplicas,
-        "the cordon of worker2 makes Longhorn move 3 replicas away (node-drain-policy is block-for-eviction)",
+        "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
-        "block-for-eviction where the copy is one too many",
+        "block-for-eviction where the replica is one too many",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
             w.of(SourceId::LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
@@ -120,10 +123,10 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         WARN,
         Reason::LonghornCordonMovesReplicas,
-        "the cordon of worker2 makes Longhorn move 3 replicas away (node-drain-policy is block-for-eviction)",
+        "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
-        "block-for-eviction where copies may share a node",
+        "block-for-eviction where replicas may share a node",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
             setting(w, "replica-soft-anti-affinity", "true");
@@ -131,7 +134,7 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         WARN,
         Reason::LonghornCordonMovesReplicas,
-        "the cordon of worker2 makes Longhorn move 3 replicas away (node-drain-policy is block-for-eviction)",
+        "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
         "even a cordon moves replicas",
@@ -139,10 +142,10 @@ pub(super) const DRAIN: &[Row] = &[
         cordon_only,
         WARN,
         Reason::LonghornCordonMovesReplicas,
-        "the cordon of worker2 makes Longhorn move 3 replicas away (node-drain-policy is block-for-eviction)",
+        "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
-        "the last replica moves, and has no place",
+        "the last replica moves, and has no node to move to",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica");
             w.of(SourceId::LonghornReplicas)
@@ -153,7 +156,7 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornDrainRefused,
-        "Longhorn would hold the drain of worker2: replica pvc-a-r-worker2 has no other node to move to, and \
+        "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no other node to move to, and \
          node-drain-policy is block-for-eviction-if-contains-last-replica; and 2 more",
     ),
 ];

@@ -1,10 +1,10 @@
-//! Odd, and right.
+//! Rows for unusual but valid states.
 
 use super::*;
 
 pub(super) const HEALTHY: &[Row] = &[
-    ("B50: all whole", same, start, PASS, PASSED, DRAINABLE),
-    ("B26: replicas = nodes = 3, all clean", same, start, PASS, PASSED, DRAINABLE),
+    ("all healthy", same, start, PASS, PASSED, DRAINABLE),
+    ("replicas = nodes = 3, all clean", same, start, PASS, PASSED, DRAINABLE),
     ("cordon-only", same, cordon_only, PASS, PASSED, ALL_READY),
     (
         "Longhorn does not run on the target",
@@ -16,18 +16,11 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "all 2 Longhorn nodes are Ready, with what a drain of worker2 needs of them",
+        "2 Longhorn nodes Ready; Longhorn will allow the drain of worker2",
     ),
+    ("a new node without disks", |w| member(w, "worker3")["spec"]["disks"] = json!({}), start, PASS, PASSED, DRAINABLE),
     (
-        "two minutes in the life of a node: no disk yet",
-        |w| member(w, "worker3")["spec"]["disks"] = json!({}),
-        start,
-        PASS,
-        PASSED,
-        DRAINABLE,
-    ),
-    (
-        "an emptied node: eviction requested and granted",
+        "an emptied node: eviction requested and complete",
         |w| {
             member(w, "worker3")["spec"]["evictionRequested"] = json!(true);
             member(w, "worker3")["spec"]["allowScheduling"] = json!(false);
@@ -144,7 +137,7 @@ pub(super) const HEALTHY: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "B29: Longhorn lets go of what was attached by hand",
+        "Longhorn detaches manually attached volumes",
         |w| {
             setting(w, "detach-manually-attached-volumes-when-cordoned", "true");
             w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2"));
@@ -155,7 +148,7 @@ pub(super) const HEALTHY: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "B29: by hand, on another node",
+        "by hand, on another node",
         |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker1")),
         start,
         PASS,
@@ -163,7 +156,7 @@ pub(super) const HEALTHY: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "B29: by hand, and nothing is drained",
+        "by hand, and nothing is drained",
         |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2")),
         cordon_only,
         PASS,
@@ -171,7 +164,7 @@ pub(super) const HEALTHY: &[Row] = &[
         ALL_READY,
     ),
     (
-        "B25: a replica on the target that was never used",
+        "a replica on the target that was never used",
         |w| {
             for node in ["worker1", "worker2", "worker3"] {
                 replica(w, "pvc-c", node)["spec"]["healthyAt"] = json!("");
@@ -184,7 +177,7 @@ pub(super) const HEALTHY: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "B27: a stopped replica, and the policy lets it be",
+        "a stopped replica, and the policy allows it",
         |w| {
             setting(w, "node-drain-policy", "allow-if-replica-is-stopped");
             w.of(SourceId::LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c");
@@ -197,7 +190,7 @@ pub(super) const HEALTHY: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "no budget anywhere, and a policy that asks for none",
+        "no budget anywhere, and a policy that requires none",
         |w| {
             setting(w, "node-drain-policy", "always-allow");
             w.of(SourceId::PodDisruptionBudgets).clear();
@@ -207,7 +200,7 @@ pub(super) const HEALTHY: &[Row] = &[
         PASSED,
         DRAINABLE,
     ),
-    ("one of the other two copies is enough", |w| without_budget(w, "worker3"), start, PASS, PASSED, DRAINABLE),
+    ("one of the other two replicas is enough", |w| without_budget(w, "worker3"), start, PASS, PASSED, DRAINABLE),
     (
         "block-for-eviction-if-contains-last-replica, and none is the last",
         |w| setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica"),
@@ -217,7 +210,7 @@ pub(super) const HEALTHY: &[Row] = &[
         DRAINABLE,
     ),
     (
-        "B35: shared volumes elsewhere",
+        "shared volumes elsewhere",
         |w| {
             share(w, "running");
             volume(w, "pvc-b")["status"]["currentNodeID"] = json!("worker1");
@@ -238,6 +231,6 @@ pub(super) const HEALTHY: &[Row] = &[
         handover,
         PASS,
         PASSED,
-        "Longhorn is whole without worker2",
+        "Longhorn is healthy without worker2",
     ),
 ];

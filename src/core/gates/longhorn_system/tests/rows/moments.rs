@@ -1,4 +1,4 @@
-//! What differs at handover, verify and settle.
+//! Rows for handover, verify and settle.
 
 use super::*;
 
@@ -13,7 +13,7 @@ pub(super) const MOMENTS: &[Row] = &[
         handover,
         PASS,
         PASSED,
-        "Longhorn is whole without worker2",
+        "Longhorn is healthy without worker2",
     ),
     (
         "handover: another node",
@@ -21,7 +21,7 @@ pub(super) const MOMENTS: &[Row] = &[
         handover,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn says that node worker1 is not Ready: Unknown",
+        "Longhorn node worker1 is not Ready: Unknown",
     ),
     (
         "handover: another instance manager",
@@ -29,7 +29,7 @@ pub(super) const MOMENTS: &[Row] = &[
         handover,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "instance manager instance-manager-worker1 on worker1 is unknown",
+        "instance manager instance-manager-worker1 on worker1 is in state unknown",
     ),
     (
         "handover: the drain is over",
@@ -37,7 +37,7 @@ pub(super) const MOMENTS: &[Row] = &[
         handover,
         PASS,
         PASSED,
-        "Longhorn is whole without worker2",
+        "Longhorn is healthy without worker2",
     ),
     (
         "verify: no instance manager runs on a cordoned node",
@@ -48,7 +48,7 @@ pub(super) const MOMENTS: &[Row] = &[
         verify,
         PASS,
         PASSED,
-        "Longhorn says that worker2 is Ready",
+        "Longhorn reports worker2 as Ready",
     ),
     (
         "verify: the node is not back",
@@ -56,7 +56,7 @@ pub(super) const MOMENTS: &[Row] = &[
         verify,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn says that node worker2 is not Ready: False (ManagerPodDown)",
+        "Longhorn node worker2 is not Ready: False (ManagerPodDown)",
     ),
     (
         "verify: others do not keep it cordoned",
@@ -64,16 +64,16 @@ pub(super) const MOMENTS: &[Row] = &[
         verify,
         PASS,
         PASSED,
-        "Longhorn says that worker2 is Ready",
+        "Longhorn reports worker2 as Ready",
     ),
-    ("settle: whole again", same, settle, PASS, PASSED, ALL_READY),
+    ("settle: healthy again", same, settle, PASS, PASSED, ALL_READY),
     (
         "settle: the target's instance manager does not start",
         |w| without_manager(w, "worker2"),
         settle,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "no instance manager runs on worker2: no volume can use its replicas",
+        "no instance manager is running on worker2, so no volume can use its replicas",
     ),
     (
         "settle: it is starting",
@@ -81,7 +81,7 @@ pub(super) const MOMENTS: &[Row] = &[
         settle,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "instance manager instance-manager-worker2 on worker2 is starting",
+        "instance manager instance-manager-worker2 on worker2 is in state starting",
     ),
     (
         "settle: Longhorn has not seen the uncordon",
@@ -89,7 +89,7 @@ pub(super) const MOMENTS: &[Row] = &[
         settle,
         BLOCK,
         Reason::LonghornNotSchedulable,
-        "Longhorn places no replica on worker2 yet: Schedulable is False (KubernetesNodeCordoned)",
+        "Longhorn cannot schedule replicas on worker2 yet: Schedulable is False (KubernetesNodeCordoned)",
     ),
     (
         "settle: the target's disk did not come back",
@@ -97,7 +97,7 @@ pub(super) const MOMENTS: &[Row] = &[
         settle,
         BLOCK,
         Reason::LonghornDiskNotReady,
-        "Longhorn's disk default of worker2 is not Ready: False (NoDiskInfo)",
+        "Longhorn disk default on worker2 is not Ready: False (NoDiskInfo)",
     ),
     (
         "settle: the target's disk takes no replica",
@@ -105,14 +105,14 @@ pub(super) const MOMENTS: &[Row] = &[
         settle,
         BLOCK,
         Reason::LonghornNotSchedulable,
-        "Longhorn's disk default of worker2 takes no new replica: Schedulable is False (DiskPressure)",
+        "Longhorn disk default on worker2 accepts no new replicas: Schedulable is False (DiskPressure)",
     ),
     (
-        "B45: settle, another node",
+        "settle, another node",
         |w| set_node_condition(w, "worker1", "Ready", "False", "ManagerPodDown"),
         settle,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn says that node worker1 is not Ready: False (ManagerPodDown)",
+        "Longhorn node worker1 is not Ready: False (ManagerPodDown)",
     ),
 ];

@@ -1,15 +1,15 @@
-//! Nodes, disks and instance managers.
+//! Rows for nodes, disks and instance managers.
 
 use super::*;
 
 pub(super) const MEMBERS: &[Row] = &[
     (
-        "B45: another node is not Ready to Longhorn",
+        "another node is not Ready to Longhorn",
         |w| set_node_condition(w, "worker3", "Ready", "False", "ManagerPodDown"),
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn says that node worker3 is not Ready: False (ManagerPodDown)",
+        "Longhorn node worker3 is not Ready: False (ManagerPodDown)",
     ),
     (
         "the target is not Ready to Longhorn: its budget would never go",
@@ -17,7 +17,7 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn says that node worker2 is not Ready: False (ManagerPodMissing)",
+        "Longhorn node worker2 is not Ready: False (ManagerPodMissing)",
     ),
     (
         "a node without the condition",
@@ -25,10 +25,10 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn says that node worker1 is not Ready: missing",
+        "Longhorn node worker1 is not Ready: missing",
     ),
     (
-        "B30: a node that Kubernetes does not know any more",
+        "a node that Kubernetes does not know any more",
         |w| {
             let mut old = longhorn_node("old1");
             set(&mut old["status"]["conditions"], "Ready", "False", "KubernetesNodeGone");
@@ -37,15 +37,16 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn has a node old1 that Kubernetes does not know: False (KubernetesNodeGone); if it never comes back, delete it there",
+        "Longhorn node old1 does not exist in Kubernetes: False (KubernetesNodeGone); if it will not return, \
+         delete it in Longhorn",
     ),
     (
-        "a node that holds replicas is no node of Longhorn",
+        "a node that holds replicas is not a Longhorn node",
         |w| w.of(SourceId::LonghornNodes).retain(|one| one["metadata"]["name"] != "worker3"),
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
-        "Longhorn has instance-manager-worker3 on worker3, and no node of that name",
+        "instance-manager-worker3 is on worker3, which is not a Longhorn node",
     ),
     (
         "another node's disk is not Ready",
@@ -53,7 +54,7 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornDiskNotReady,
-        "Longhorn's disk default of worker3 is not Ready: False (NoDiskInfo)",
+        "Longhorn disk default on worker3 is not Ready: False (NoDiskInfo)",
     ),
     (
         "the target's disk is not Ready: a reboot may cure it",
@@ -61,7 +62,7 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         WARN,
         Reason::LonghornDiskNotReady,
-        "Longhorn's disk default of worker2 is not Ready: False (NoDiskInfo)",
+        "Longhorn disk default on worker2 is not Ready: False (NoDiskInfo)",
     ),
     (
         "no report on a disk",
@@ -69,39 +70,39 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         UNKNOWN,
         Reason::LonghornDiskNotReady,
-        "Longhorn has not reported on disk default of worker3",
+        "Longhorn reports no status for disk default on worker3",
     ),
     (
-        "B31: a full disk",
+        "a full disk",
         |w| set_disk_condition(w, "worker3", "Schedulable", "False", "DiskPressure"),
         start,
         WARN,
         Reason::LonghornNotSchedulable,
-        "Longhorn's disk default of worker3 takes no new replica: Schedulable is False (DiskPressure)",
+        "Longhorn disk default on worker3 accepts no new replicas: Schedulable is False (DiskPressure)",
     ),
     (
-        "B49: a node is being emptied",
+        "a node is being emptied",
         |w| member(w, "worker3")["spec"]["evictionRequested"] = json!(true),
         start,
         BLOCK,
         Reason::LonghornEvicting,
-        "Longhorn is moving replicas away from worker3: 3 left there",
+        "Longhorn is evicting replicas from worker3 (3 remaining)",
     ),
     (
-        "B49: a disk is being emptied",
+        "a disk is being emptied",
         |w| disk(w, "worker3")["evictionRequested"] = json!(true),
         start,
         BLOCK,
         Reason::LonghornEvicting,
-        "Longhorn is moving replicas away from disk default of worker3: 3 left there",
+        "Longhorn is evicting replicas from disk default on worker3 (3 remaining)",
     ),
     (
-        "B49: a policy empties a node by itself",
+        "a policy empties a node by itself",
         |w| member(w, "worker3")["status"]["autoEvicting"] = json!(true),
         start,
         BLOCK,
         Reason::LonghornEvicting,
-        "Longhorn is moving replicas away from worker3: 3 left there",
+        "Longhorn is evicting replicas from worker3 (3 remaining)",
     ),
 ];
 
@@ -112,7 +113,7 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "instance manager instance-manager-worker3 on worker3 is error",
+        "instance manager instance-manager-worker3 on worker3 is in state error",
     ),
     (
         "it is starting",
@@ -120,7 +121,7 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "instance manager instance-manager-worker3 on worker3 is starting",
+        "instance manager instance-manager-worker3 on worker3 is in state starting",
     ),
     (
         "a stopped one that holds instances, beside one that runs",
@@ -133,7 +134,7 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "instance manager instance-manager-old on worker3 is stopped",
+        "instance manager instance-manager-old on worker3 is in state stopped",
     ),
     (
         "none on another node",
@@ -141,7 +142,7 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "no instance manager runs on worker3: no volume can use its replicas",
+        "no instance manager is running on worker3, so no volume can use its replicas",
     ),
     (
         "one that is being deleted, and no other",
@@ -149,7 +150,7 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerNotRunning,
-        "no instance manager runs on worker3: no volume can use its replicas",
+        "no instance manager is running on worker3, so no volume can use its replicas",
     ),
     (
         "of a node that is gone",
@@ -157,7 +158,7 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerOrphaned,
-        "instance manager instance-manager-old1 is of node old1, which Kubernetes does not know",
+        "instance manager instance-manager-old1 belongs to node old1, which does not exist in Kubernetes",
     ),
     (
         "it lists an engine of a detached volume",
@@ -165,8 +166,8 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerOrphaned,
-        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-c-e-0, whose volume is detached: its \
-         budget would hold the drain for ever",
+        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-c-e-0, whose volume is \
+         detached; its PodDisruptionBudget would block the drain indefinitely",
     ),
     (
         "it lists an engine of a volume that is attached elsewhere",
@@ -174,8 +175,8 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerOrphaned,
-        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-a-e-0, whose volume is attached to \
-         worker1: its budget would hold the drain for ever",
+        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-a-e-0, whose volume is \
+         attached to worker1; its PodDisruptionBudget would block the drain indefinitely",
     ),
     (
         "it lists an engine that does not exist",
@@ -183,8 +184,8 @@ pub(super) const MANAGERS: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornInstanceManagerOrphaned,
-        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-z-e-0, which does not exist: its \
-         budget would hold the drain for ever",
+        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-z-e-0, which does not \
+         exist; its PodDisruptionBudget would block the drain indefinitely",
     ),
     (
         "a post-check names it",
@@ -192,8 +193,8 @@ pub(super) const MANAGERS: &[Row] = &[
         |c| (c.moment, c.target) = (crate::api::Moment::Settle, crate::gates::NO_NODE.to_owned()),
         crate::api::Status::Warn,
         Reason::LonghornInstanceManagerOrphaned,
-        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-z-e-0, which does not exist: its \
-         budget would hold the drain for ever",
+        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-z-e-0, which does not \
+         exist; its PodDisruptionBudget would block the drain indefinitely",
     ),
     (
         "the same without a drain",

@@ -1,10 +1,10 @@
-//! What passes, and what cannot be understood.
+//! Rows for passing states and malformed input.
 
 use super::*;
 
 pub(super) const HEALTHY: &[Row] = &[
-    ("B50: all healthy, a detached one with three whole copies", |_| {}, PASS, PASSED, PASS_MESSAGE),
-    ("B26: replicas = nodes = 3 and all clean", |w| w.scope("power-off"), PASS, PASSED, PASS_MESSAGE),
+    ("all healthy, a detached one with three healthy replicas", |_| {}, PASS, PASSED, PASS_MESSAGE),
+    ("replicas = nodes = 3 and all clean", |w| w.scope("power-off"), PASS, PASSED, PASS_MESSAGE),
     (
         "no volumes",
         |w| (w.docs.volumes.clear(), w.docs.replicas.clear(), w.docs.engines.clear()).0,
@@ -23,7 +23,7 @@ pub(super) const HEALTHY: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "a replica in deletion is no copy, and no fault where three others are whole",
+        "a replica in deletion is ignored if three others are healthy",
         |w| {
             let mut old = longhorn_replica("pvc-a", "old");
             old["metadata"]["deletionTimestamp"] = json!(ago(5));
@@ -46,7 +46,7 @@ pub(super) const HEALTHY: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "soft anti-affinity: two copies on one node, one on the target",
+        "soft anti-affinity: two replicas on one node, one on the target",
         |w| {
             w.replica("pvc-a", "worker3")["nodeID"] = json!("worker1");
         },
@@ -55,7 +55,7 @@ pub(super) const HEALTHY: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "B25: never attached, its replicas never used",
+        "never attached, its replicas never used",
         |w| {
             for node in NODES {
                 w.replica("pvc-c", node)["healthyAt"] = json!("");
@@ -66,7 +66,7 @@ pub(super) const HEALTHY: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "a failed leftover beside three whole copies",
+        "a failed leftover beside three healthy replicas",
         |w| {
             let mut old = longhorn_replica("pvc-a", "worker3");
             old["metadata"]["name"] = json!("pvc-a-r-old");
@@ -81,14 +81,14 @@ pub(super) const HEALTHY: &[Row] = &[
 
 pub(super) const MALFORMED: &[Row] = &[
     (
-        "a word for the state that is not known",
+        "an unknown state value",
         |w| w.status("pvc-a")["state"] = json!("hibernating"),
         UNKNOWN,
         Reason::ObservationMalformed,
         "volume pvc-a (media/pvc-a) has status.state `hibernating`, which this version does not know",
     ),
     (
-        "a word for robustness that is not known",
+        "an unknown robustness value",
         |w| w.status("pvc-a")["robustness"] = json!("splendid"),
         UNKNOWN,
         Reason::ObservationMalformed,
@@ -116,21 +116,21 @@ pub(super) const MALFORMED: &[Row] = &[
         "Volume longhorn-system/pvc-a: spec.numberOfReplicas is 0, wanted at least 1",
     ),
     (
-        "a replica that cannot be decoded is no missing copy",
+        "a replica that cannot be decoded is not counted as missing",
         |w| w.replica("pvc-a", "worker3")["failedAt"] = json!(null),
         UNKNOWN,
         Reason::ObservationMalformed,
         "Replica longhorn-system/pvc-a-r-worker3: spec.failedAt is null",
     ),
     (
-        "a node that cannot be decoded is no lost copy",
+        "a node that cannot be decoded does not count as a lost replica",
         |w| w.nodes[2]["status"]["nodeInfo"] = json!(null),
         UNKNOWN,
         Reason::ObservationMalformed,
         "Node worker3: status.nodeInfo is null",
     ),
     (
-        "a setting that nobody asks may be odd",
+        "an unused setting may be malformed",
         |w| w.docs.settings.push(json!({"metadata": {"name": "priority-class", "namespace": "longhorn-system"}})),
         PASS,
         PASSED,
@@ -141,7 +141,7 @@ pub(super) const MALFORMED: &[Row] = &[
         |w| w.docs = LonghornDocuments::default(),
         UNKNOWN,
         Reason::ObservationFailed,
-        "Longhorn's kinds exist, but namespace longhorn-system holds no setting of it: set [longhorn] namespace to \
-         where it runs, or remove the leftover CRDs",
+        "Longhorn's CRDs exist, but namespace longhorn-system contains no Longhorn settings; set [longhorn] \
+         namespace to where it runs, or remove the leftover CRDs",
     ),
 ];

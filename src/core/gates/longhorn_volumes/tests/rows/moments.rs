@@ -1,10 +1,10 @@
-//! What differs at handover and at settle.
+//! Rows for handover and settle.
 
 use super::*;
 
 pub(super) const HANDOVER: &[Row] = &[
     (
-        "after a drain: the target's copies have failed, the others are whole",
+        "after a drain: the target's replicas have failed, the others are healthy",
         |w| {
             w.at(Moment::Handover);
             w.fail("pvc-a", "worker2", 30);
@@ -28,7 +28,7 @@ pub(super) const HANDOVER: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "a copy elsewhere has failed too",
+        "a replica elsewhere has failed too",
         |w| {
             w.at(Moment::Handover);
             w.fail("pvc-a", "worker2", 30);
@@ -36,7 +36,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeDegraded,
-        "volume pvc-a (media/pvc-a) has 1 of 2 healthy copies outside worker2, not healthy: r-worker3 on worker3",
+        "volume pvc-a (media/pvc-a) has 1 of 2 replicas healthy outside worker2, not healthy: r-worker3 on worker3",
     ),
     (
         "degraded, and not by the target",
@@ -46,11 +46,11 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeDegraded,
-        "volume pvc-a (media/pvc-a) is degraded (2 of 3 copies healthy): it waits for r-worker3 on worker3 to come \
-         back, replenishment was due at 2026-11-30T00:58:21Z",
+        "volume pvc-a (media/pvc-a) is degraded (2 of 3 replicas healthy): Longhorn is waiting for r-worker3 on \
+         worker3 to recover; its replacement was due at 2026-11-30T00:58:21Z",
     ),
     (
-        "the target's stopped copy was the only one",
+        "the target's stopped replica was the only one",
         |w| {
             w.at(Moment::Handover);
             w.docs.attach("pvc-d", "worker1", &["worker2"]);
@@ -58,8 +58,8 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornLastReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy copy is r-worker2 on worker2; and 1 \
-         more",
+        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy replica is r-worker2 on \
+         worker2; and 1 more",
     ),
     (
         "a rebuild elsewhere",
@@ -69,7 +69,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker3 at 5 %",
+        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker3 at 5%",
     ),
     (
         "a rebuild on the target is given up anyway",
@@ -82,7 +82,7 @@ pub(super) const HANDOVER: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "B33: stuck in attaching after the drain",
+        "stuck in attaching after the drain",
         |w| {
             w.at(Moment::Handover);
             w.status("pvc-b")["state"] = json!("attaching");
@@ -92,18 +92,18 @@ pub(super) const HANDOVER: &[Row] = &[
         "volume pvc-b (media/pvc-b) is attaching",
     ),
     (
-        "B27: a drain that went through is not foretold any more",
+        "a drain that went through is no longer predicted",
         |w| {
             w.at(Moment::Handover);
             w.docs.detach("scratch", &["worker2"]);
         },
         WARN,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) is detached, and its only healthy copy goes with the node: r-worker2 on \
-         worker2",
+        "volume scratch (media/scratch) is detached, and its only healthy replica goes offline with the node: \
+         r-worker2 on worker2",
     ),
     (
-        "cordon-only: copies on the target run on",
+        "cordon-only: replicas on the target run on",
         |w| {
             w.scope("service-restart");
             w.at(Moment::Handover);
@@ -116,40 +116,40 @@ pub(super) const HANDOVER: &[Row] = &[
 ];
 
 pub(super) const SETTLE: &[Row] = &[
-    ("whole again", |w| w.at(Moment::Settle), PASS, PASSED, PASS_MESSAGE),
+    ("healthy again", |w| w.at(Moment::Settle), PASS, PASSED, PASS_MESSAGE),
     (
-        "the target's copy is still failed",
+        "the target's replica is still failed",
         |w| {
             w.at(Moment::Settle);
             w.fail("pvc-a", "worker2", 900);
         },
         BLOCK,
         Reason::LonghornVolumeDegraded,
-        "volume pvc-a (media/pvc-a) is degraded (2 of 3 copies healthy): it waits for r-worker2 on worker2 to come \
-         back, replenishment was due at 2026-11-30T00:55:01Z",
+        "volume pvc-a (media/pvc-a) is degraded (2 of 3 replicas healthy): Longhorn is waiting for r-worker2 on \
+         worker2 to recover; its replacement was due at 2026-11-30T00:55:01Z",
     ),
     (
-        "the target's copy is being rebuilt",
+        "the target's replica is being rebuilt",
         |w| {
             w.at(Moment::Settle);
             w.rebuild("pvc-a", "worker2", 80);
         },
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker2 at 80 %",
+        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker2 at 80%",
     ),
     (
-        "B38: others faulted after the return",
+        "others faulted after the return",
         |w| {
             w.at(Moment::Settle);
             w.status("pvc-b")["robustness"] = json!("faulted");
         },
         BLOCK,
         Reason::LonghornVolumeFaulted,
-        "volume pvc-b (media/pvc-b) is faulted: it has no usable copy",
+        "volume pvc-b (media/pvc-b) is faulted: it has no usable replica",
     ),
     (
-        "where the last copy is does not matter any more",
+        "where the last replica is does not matter any more",
         |w| {
             w.at(Moment::Settle);
             w.docs.attach("pvc-d", "worker1", &["worker2"]);
@@ -157,6 +157,6 @@ pub(super) const SETTLE: &[Row] = &[
         },
         PASS,
         PASSED,
-        "all 5 Longhorn volumes are whole (3 attached)",
+        "5 Longhorn volumes healthy (3 attached)",
     ),
 ];

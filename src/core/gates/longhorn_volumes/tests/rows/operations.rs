@@ -1,4 +1,4 @@
-//! Attached volumes that something is at work on, and volumes in transition.
+//! Rows for attached volumes with an operation in progress, and for volumes in transition.
 
 use super::*;
 
@@ -22,7 +22,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         |w| w.engine("pvc-a")["rebuildStatus"] = json!({"tcp://worker3:10000": {"isRebuilding": true, "progress": 99}}),
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker3 at 99 %",
+        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker3 at 99%",
     ),
     (
         "a finished rebuild stays in the status",
@@ -35,32 +35,32 @@ pub(super) const OPERATIONS: &[Row] = &[
         PASS_MESSAGE,
     ),
     (
-        "a rebuild at work while rebuilding is disabled says so",
+        "a rebuild in progress while rebuilding is disabled says so",
         |w| {
             w.set("concurrent-replica-rebuild-per-node-limit", "0");
             w.rebuild("pvc-a", "worker3", 7);
         },
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker3 at 7 %; rebuilding is disabled \
-         (concurrent-replica-rebuild-per-node-limit = 0), so it never heals by itself",
+        "volume pvc-a (media/pvc-a) is rebuilding replica r-worker3 at 7%; rebuilding is disabled \
+         (concurrent-replica-rebuild-per-node-limit = 0), so the volume cannot recover by itself",
     ),
     (
         "a mode that is not known",
         |w| w.engine("pvc-a")["replicaModeMap"]["pvc-a-r-x"] = json!("RO"),
         UNKNOWN,
         Reason::ObservationMalformed,
-        "volume pvc-a (media/pvc-a) has replica r-x in mode `RO`, which this version does not know",
+        "volume pvc-a (media/pvc-a) has replica r-x in unknown mode `RO`",
     ),
     (
-        "B49: a replica is to be moved away",
+        "a replica is to be moved away",
         |w| w.replica("pvc-a", "worker3")["evictionRequested"] = json!(true),
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) has a replica that is to be moved away: r-worker3 on worker3",
+        "volume pvc-a (media/pvc-a) has a replica that is marked for eviction: r-worker3 on worker3",
     ),
     (
-        "B49: the same in status, as before 1.6",
+        "the same in status, as before 1.6",
         |w| {
             let replica = World::find(&mut w.docs.replicas, "pvc-a-r-worker3");
             remove(&mut replica["spec"], "evictionRequested");
@@ -68,7 +68,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) has a replica that is to be moved away: r-worker3 on worker3",
+        "volume pvc-a (media/pvc-a) has a replica that is marked for eviction: r-worker3 on worker3",
     ),
     (
         "a replica that is placed and not filled yet",
@@ -80,63 +80,63 @@ pub(super) const OPERATIONS: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeRebuilding,
-        "volume pvc-a (media/pvc-a) has a replica that is yet to be filled: r-new on worker3",
+        "volume pvc-a (media/pvc-a) has a replica that is not rebuilt yet: r-new on worker3",
     ),
     (
-        "B42: the engine expands",
+        "the engine expands",
         |w| w.engine("pvc-a")["isExpanding"] = json!(true),
         BLOCK,
         Reason::LonghornVolumeExpanding,
         "volume pvc-a (media/pvc-a) is being expanded",
     ),
     (
-        "B42: a detached volume that is to grow",
+        "a detached volume that is to grow",
         |w| w.status("pvc-c")["expansionRequired"] = json!(true),
         BLOCK,
         Reason::LonghornVolumeExpanding,
         "volume pvc-c (media/pvc-c) is being expanded",
     ),
     (
-        "B42: wanted and real size differ",
+        "wanted and real size differ",
         |w| w.spec("pvc-a")["size"] = json!("3221225472"),
         BLOCK,
         Reason::LonghornVolumeExpanding,
         "volume pvc-a (media/pvc-a) is being expanded: its engine has 2147483648 of 3221225472 bytes",
     ),
     (
-        "the engine does not tell its size",
+        "the engine does not report its size",
         |w| remove(w.engine("pvc-a"), "currentSize"),
         UNKNOWN,
         Reason::ObservationMalformed,
-        "volume pvc-a (media/pvc-a) has an engine that does not tell its size",
+        "volume pvc-a (media/pvc-a) has an engine that does not report its size",
     ),
     (
-        "the engine does not say whether it expands",
+        "the engine does not report whether it is expanding",
         |w| remove(w.engine("pvc-a"), "isExpanding"),
         UNKNOWN,
         Reason::ObservationMalformed,
-        "volume pvc-a (media/pvc-a) has an engine that does not say whether it expands",
+        "volume pvc-a (media/pvc-a) has an engine that does not report whether it is expanding",
     ),
     (
         "the engine is not running",
         |w| w.engine("pvc-a")["currentState"] = json!("error"),
         BLOCK,
         Reason::LonghornVolumeRobustnessUnknown,
-        "volume pvc-a (media/pvc-a) is attached, but its engine is error",
+        "volume pvc-a (media/pvc-a) is attached, but its engine is in state error",
     ),
     (
         "attached without an engine",
         |w| w.docs.engines.retain(|engine| engine["spec"]["volumeName"] != "pvc-a"),
         UNKNOWN,
         Reason::LonghornVolumeRobustnessUnknown,
-        "volume pvc-a (media/pvc-a) is attached and has no engine: what its copies do cannot be told",
+        "volume pvc-a (media/pvc-a) is attached but has no engine, so the state of its replicas is unknown",
     ),
     (
         "attached with an engine in deletion",
         |w| World::find(&mut w.docs.engines, "pvc-a-e-0")["metadata"]["deletionTimestamp"] = json!(ago(3)),
         UNKNOWN,
         Reason::LonghornVolumeRobustnessUnknown,
-        "volume pvc-a (media/pvc-a) is attached and has no engine: what its copies do cannot be told",
+        "volume pvc-a (media/pvc-a) is attached but has no engine, so the state of its replicas is unknown",
     ),
     (
         "two engines",
@@ -192,7 +192,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         "volume pvc-a (media/pvc-a) is being restored from a backup",
     ),
     (
-        "attaching, since its attachment was made",
+        "attaching, since its attachment was created",
         |w| {
             w.status("pvc-a")["state"] = json!("attaching");
             w.attachments[0]["metadata"]["creationTimestamp"] = json!(ago(300));
@@ -203,7 +203,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         "volume pvc-a (media/pvc-a) is attaching for 300 s",
     ),
     (
-        "B33: attaching for too long",
+        "attaching for too long",
         |w| {
             w.status("pvc-a")["state"] = json!("attaching");
             w.spec("pvc-a")["accessMode"] = json!("rwx");
@@ -215,7 +215,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         "volume pvc-a (media/pvc-a) is attaching for 301 s, longer than 300 s: stuck",
     ),
     (
-        "B46: detaching, since its attachment was to go",
+        "detaching, since its attachment was deleted",
         |w| {
             w.status("pvc-a")["state"] = json!("detaching");
             w.attachments[0]["metadata"]["deletionTimestamp"] = json!(ago(400));
@@ -232,7 +232,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         "volume pvc-c (media/pvc-c) is creating for 864000 s, longer than 300 s: stuck",
     ),
     (
-        "detaching, and nothing tells since when",
+        "detaching, without a start time",
         |w| w.status("pvc-b")["state"] = json!("detaching"),
         BLOCK,
         Reason::LonghornVolumeInTransition,

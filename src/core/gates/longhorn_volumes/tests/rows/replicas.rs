@@ -1,22 +1,22 @@
-//! Where the last copy is, and detached volumes.
+//! Rows for the location of the last replica, and for detached volumes.
 
 use super::*;
 use crate::config::SingleReplica;
 
 pub(super) const LAST_REPLICA: &[Row] = &[
     (
-        "B37, R4: one replica on the target, attached elsewhere, healthy",
+        "one replica on the target, attached elsewhere, healthy",
         |w| w.docs.attach("pvc-d", "worker1", &["worker2"]),
         BLOCK,
         Reason::LonghornLastReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy copy is r-worker2 on worker2",
+        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy replica is r-worker2 on worker2",
     ),
     (
         "one replica, not on the target",
         |w| w.docs.attach("pvc-d", "worker1", &["worker3"]),
         PASS,
         PASSED,
-        "all 4 Longhorn volumes are whole (3 attached)",
+        "4 Longhorn volumes healthy (3 attached)",
     ),
     (
         "one replica on the target, service-restart: the same",
@@ -26,31 +26,31 @@ pub(super) const LAST_REPLICA: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornLastReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) is attached to worker2, and its only healthy copy is r-worker2 on worker2",
+        "volume pvc-d (media/pvc-d) is attached to worker2, and its only healthy replica is r-worker2 on worker2",
     ),
     (
-        "soft anti-affinity: both copies on the target",
+        "soft anti-affinity: both replicas on the target",
         |w| {
             w.docs.attach("pvc-d", "worker1", &["worker2", "worker3"]);
             w.replica("pvc-d", "worker3")["nodeID"] = json!("worker2");
         },
         BLOCK,
         Reason::LonghornLastReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy copy is r-worker2 on worker2",
+        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy replica is r-worker2 on worker2",
     ),
     (
-        "B26: the other copy is on a cordoned node",
+        "the other replica is on a cordoned node",
         |w| {
             w.cordon("worker3");
             w.docs.attach("pvc-d", "worker1", &["worker2", "worker3"]);
         },
         BLOCK,
         Reason::LonghornLastReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) would hold the drain of worker2: its other healthy copies are on cordoned nodes \
-         (r-worker3 on worker3), and node-drain-policy is block-if-contains-last-replica",
+        "volume pvc-d (media/pvc-d) would block the drain of worker2: its other healthy replicas are on \
+         cordoned nodes (r-worker3 on worker3), and node-drain-policy is block-if-contains-last-replica",
     ),
     (
-        "B26: the same where the policy lets it pass",
+        "the same where the policy lets it pass",
         |w| {
             w.cordon("worker3");
             w.set("node-drain-policy", "always-allow");
@@ -58,10 +58,10 @@ pub(super) const LAST_REPLICA: &[Row] = &[
         },
         PASS,
         PASSED,
-        "all 4 Longhorn volumes are whole (3 attached)",
+        "4 Longhorn volumes healthy (3 attached)",
     ),
     (
-        "B26: the same without a drain",
+        "the same without a drain",
         |w| {
             w.cordon("worker3");
             w.scope("service-restart");
@@ -69,51 +69,51 @@ pub(super) const LAST_REPLICA: &[Row] = &[
         },
         PASS,
         PASSED,
-        "all 4 Longhorn volumes are whole (3 attached)",
+        "4 Longhorn volumes healthy (3 attached)",
     ),
     (
-        "the last copy matters although the engine is not known",
+        "the last replica matters although the engine is not known",
         |w| {
             w.docs.attach("pvc-d", "worker1", &["worker2"]);
             w.docs.engines.retain(|engine| engine["spec"]["volumeName"] != "pvc-d");
         },
         BLOCK,
         Reason::LonghornLastReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy copy is r-worker2 on worker2; and 1 \
-         more",
+        "volume pvc-d (media/pvc-d) is attached to worker1, and its only healthy replica is r-worker2 on \
+         worker2; and 1 more",
     ),
 ];
 
 pub(super) const DETACHED: &[Row] = &[
     (
-        "B27: one replica on the target, default policy",
+        "one replica on the target, default policy",
         |w| w.docs.detach("scratch", &["worker2"]),
         BLOCK,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) would hold the drain of worker2: its only healthy copy is on worker2, and \
-         node-drain-policy is block-if-contains-last-replica",
+        "volume scratch (media/scratch) would block the drain of worker2: its only healthy replica is on \
+         worker2, and node-drain-policy is block-if-contains-last-replica",
     ),
     (
-        "B27: allow-if-replica-is-stopped",
+        "allow-if-replica-is-stopped",
         |w| {
             w.set("node-drain-policy", "allow-if-replica-is-stopped");
             w.docs.detach("scratch", &["worker2"]);
         },
         WARN,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) is detached, and its only healthy copy goes with the node: r-worker2 on \
-         worker2",
+        "volume scratch (media/scratch) is detached, and its only healthy replica goes offline with the node: \
+         r-worker2 on worker2",
     ),
     (
-        "B27: no drain, no refusal",
+        "no drain, no refusal",
         |w| {
             w.scope("service-restart");
             w.docs.detach("scratch", &["worker2"]);
         },
         WARN,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) is detached, and its only healthy copy goes with the node: r-worker2 on \
-         worker2",
+        "volume scratch (media/scratch) is detached, and its only healthy replica goes offline with the node: \
+         r-worker2 on worker2",
     ),
     (
         "single_replica = allow",
@@ -124,7 +124,7 @@ pub(super) const DETACHED: &[Row] = &[
         },
         PASS,
         PASSED,
-        "all 4 Longhorn volumes are whole (2 attached)",
+        "4 Longhorn volumes healthy (2 attached)",
     ),
     (
         "single_replica = block",
@@ -135,8 +135,8 @@ pub(super) const DETACHED: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) is detached, and its only healthy copy goes with the node: r-worker2 on \
-         worker2",
+        "volume scratch (media/scratch) is detached, and its only healthy replica goes offline with the node: \
+         r-worker2 on worker2",
     ),
     (
         "power-off: the data does not come back soon",
@@ -147,8 +147,8 @@ pub(super) const DETACHED: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) is detached, and its only healthy copy goes with the node: r-worker2 on \
-         worker2",
+        "volume scratch (media/scratch) is detached, and its only healthy replica goes offline with the node: \
+         r-worker2 on worker2",
     ),
     (
         "a drain policy that is not known, where it matters",
@@ -158,8 +158,8 @@ pub(super) const DETACHED: &[Row] = &[
         },
         UNKNOWN,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) may hold the drain of worker2: its only healthy copy is on worker2; setting \
-         node-drain-policy is `block-on-tuesdays`, which is no known policy",
+        "volume scratch (media/scratch) may block the drain of worker2: its only healthy replica is on worker2; \
+         setting node-drain-policy has the unknown value `block-on-tuesdays`",
     ),
     (
         "a drain policy that is not known, where it does not matter",
@@ -176,22 +176,22 @@ pub(super) const DETACHED: &[Row] = &[
         },
         UNKNOWN,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) may hold the drain of worker2: its only healthy copy is on worker2; Setting \
-         longhorn-system/node-drain-policy: value is null",
+        "volume scratch (media/scratch) may block the drain of worker2: its only healthy replica is on worker2; \
+         Setting longhorn-system/node-drain-policy: value is null",
     ),
     (
-        "no such setting: the default holds",
+        "no such setting: the default applies",
         |w| {
             w.docs.settings.remove(0);
             w.docs.detach("scratch", &["worker2"]);
         },
         BLOCK,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume scratch (media/scratch) would hold the drain of worker2: its only healthy copy is on worker2, and \
-         node-drain-policy is block-if-contains-last-replica",
+        "volume scratch (media/scratch) would block the drain of worker2: its only healthy replica is on \
+         worker2, and node-drain-policy is block-if-contains-last-replica",
     ),
     (
-        "B30: a replica on a node that Kubernetes does not know",
+        "a replica on a node that Kubernetes does not know",
         |w| w.replica("pvc-c", "worker3")["nodeID"] = json!("gone1"),
         BLOCK,
         Reason::LonghornDetachedIncomplete,
@@ -203,7 +203,7 @@ pub(super) const DETACHED: &[Row] = &[
         |w| w.fail("pvc-c", "worker3", 900),
         WARN,
         Reason::LonghornDetachedIncomplete,
-        "volume pvc-c (media/pvc-c) is detached with 2 of 3 healthy copies: it cannot rebuild until attached",
+        "volume pvc-c (media/pvc-c) is detached with 2 of 3 replicas healthy: it cannot rebuild until attached",
     ),
     (
         "incomplete, and all that is left is on the target",
@@ -213,8 +213,8 @@ pub(super) const DETACHED: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornDetachedIncomplete,
-        "volume pvc-c (media/pvc-c) is detached with 1 of 3 healthy copies, all on worker2: it cannot rebuild until \
-         attached",
+        "volume pvc-c (media/pvc-c) is detached with 1 of 3 replicas healthy, all on worker2: it cannot rebuild \
+         until attached",
     ),
     (
         "detached and faulted",
@@ -226,10 +226,10 @@ pub(super) const DETACHED: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeFaulted,
-        "volume pvc-c (media/pvc-c) is faulted: it has no usable copy",
+        "volume pvc-c (media/pvc-c) is faulted: it has no usable replica",
     ),
     (
-        "detached without a healthy copy",
+        "detached without a healthy replica",
         |w| {
             for node in NODES {
                 w.fail("pvc-c", node, 900);
@@ -237,15 +237,15 @@ pub(super) const DETACHED: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeFaulted,
-        "volume pvc-c (media/pvc-c) is detached and has no healthy copy on a Ready node (not healthy: r-worker1 on \
-         worker1, r-worker2 on worker2, r-worker3 on worker3)",
+        "volume pvc-c (media/pvc-c) is detached and has no healthy replica on a Ready node (not healthy: \
+         r-worker1 on worker1, r-worker2 on worker2, r-worker3 on worker3)",
     ),
     (
         "detached without any replica",
         |w| w.docs.replicas.retain(|replica| replica["spec"]["volumeName"] != "pvc-c"),
         BLOCK,
         Reason::LonghornVolumeFaulted,
-        "volume pvc-c (media/pvc-c) is detached and has no healthy copy on a Ready node (it has no replica at all)",
+        "volume pvc-c (media/pvc-c) is detached and has no healthy replica on a Ready node (it has no replicas)",
     ),
     (
         "never used, but once it was",
@@ -257,18 +257,18 @@ pub(super) const DETACHED: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeFaulted,
-        "volume pvc-c (media/pvc-c) is detached and has no healthy copy on a Ready node (not healthy: r-worker1 on \
-         worker1, r-worker2 on worker2, r-worker3 on worker3)",
+        "volume pvc-c (media/pvc-c) is detached and has no healthy replica on a Ready node (not healthy: \
+         r-worker1 on worker1, r-worker2 on worker2, r-worker3 on worker3)",
     ),
     (
-        "the other copy of a detached volume is on a cordoned node",
+        "the other replica of a detached volume is on a cordoned node",
         |w| {
             w.cordon("worker3");
             w.docs.detach("pvc-d", &["worker2", "worker3"]);
         },
         BLOCK,
         Reason::LonghornDetachedReplicaOnTarget,
-        "volume pvc-d (media/pvc-d) would hold the drain of worker2: its other healthy copies are on cordoned nodes \
-         (r-worker3 on worker3), and node-drain-policy is block-if-contains-last-replica",
+        "volume pvc-d (media/pvc-d) would block the drain of worker2: its other healthy replicas are on \
+         cordoned nodes (r-worker3 on worker3), and node-drain-policy is block-if-contains-last-replica",
     ),
 ];
