@@ -1,4 +1,4 @@
-# Opt-in: the namespace of privileged pods that act on nodes (action `pod`, and kured's sentinel). See ../README.md.
+# Optional: the namespace for privileged pods (action `pod` and kured's sentinel). See ../README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

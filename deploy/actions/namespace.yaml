@@ -1,4 +1,4 @@
-# Whoever may create pods in here is root on every node. Nothing else belongs in here.
+# Permission to create pods here is root access to every node. Use this namespace for nothing else.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -6,9 +6,9 @@ metadata:
   labels:
     app.kubernetes.io/name: maint
 spec:
-  # One leads, the other takes over within half a minute, and answers kured meanwhile.
+  # One replica leads. The other responds to kured and can take over within 30 seconds.
   replicas: 2
-  # Never two on one node (see the affinity), so a third pod may find no place: one is replaced after the other.
+  # Replicas never share a node, so a surge pod might not be schedulable.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -27,22 +27,21 @@ spec:
     spec:
       serviceAccountName: maint
       automountServiceAccountToken: true
-      # Allowed in every namespace since Kubernetes 1.17. Where a quota limits critical pods (GKE does outside of
+      # Allowed in every namespace since Kubernetes 1.17. If a quota limits critical pods (as GKE does outside
       # kube-system), the namespace needs a ResourceQuota that allows them.
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 30
       tolerations:
         - key: node-role.kubernetes.io/control-plane
           operator: Exists
-        # k3s and RKE2 give these to servers that are to run nothing else.
+        # k3s and RKE2 use these taints for dedicated servers.
         - key: node-role.kubernetes.io/etcd
           operator: Exists
         - key: CriticalAddonsOnly
           operator: Exists
       affinity:
-        # Required, not preferred: two replicas that end up on one node stay there, and that node can then not be
-        # maintained, since nobody is left to take over. With fewer nodes than replicas one stays Pending; with a
-        # single node set replicas to 1.
+        # Required, because a node that runs both replicas cannot be maintained: no replica could take over. With
+        # fewer nodes than replicas, one pod stays Pending. On a single node, set replicas to 1.
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
@@ -64,7 +63,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: maint
-          # A placeholder: build it as ../image/Dockerfile says, and name yours with `images:` in an overlay.
+          # A placeholder: build ../image/Dockerfile and set your image with `images:` in an overlay.
           image: maint:0.1.0
           args:
             - serve
@@ -77,7 +76,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
-            # As variables, so that `kubectl exec` finds them too: kubectl -n maint exec deploy/maint -- /maint check
+            # Environment variables also apply to: kubectl -n maint exec deploy/maint -- /maint check
             - name: MAINT_CONFIG
               value: /etc/maint/maint.toml
             - name: MAINT_PROBE_ACCOUNT
@@ -105,7 +104,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
-            # No limit for the CPU: a leader that is throttled loses its Lease.
+            # No CPU limit: a throttled leader can lose its Lease.
             requests:
               cpu: 20m
               memory: 48Mi

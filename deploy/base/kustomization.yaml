@@ -1,4 +1,4 @@
-# maint itself: namespace, CRDs, accounts, rights, two replicas. See ../README.md.
+# maint itself: namespace, CRDs, service accounts, RBAC and two replicas. See ../README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -9,8 +9,8 @@ resources:
   - deployment.yaml
   - service.yaml
   - poddisruptionbudget.yaml
-# The name ends in a hash of the content, so a change rolls the replicas one by one. A replica that does not accept its
-# configuration never becomes Ready, the roll stops there, and the other one goes on with the old configuration.
+# The name ends in a content hash, so a change restarts the replicas one at a time. With an invalid configuration the
+# new pod never becomes Ready, and the remaining replica keeps the old configuration.
 configMapGenerator:
   - name: maint-config
     namespace: maint

@@ -1,5 +1,5 @@
-# Keeps two drains at once from taking both replicas. It must never keep maint from handing over: a single replica
-# (replicas: 1) may still be evicted, and so may one that is not Ready.
+# Prevents concurrent drains from evicting both replicas. A single replica (replicas: 1) or one that is not Ready can
+# still be evicted, so the budget never blocks maint's own drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

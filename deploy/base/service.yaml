@@ -1,4 +1,4 @@
-# Health, status, and the address that kured asks: http://maint.maint.svc/kured/NODE
+# Health, status, and the address that kured queries: http://maint.maint.svc/kured/NODE
 apiVersion: v1
 kind: Service
 metadata:

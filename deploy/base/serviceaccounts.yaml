@@ -6,7 +6,7 @@ metadata:
   namespace: maint
 automountServiceAccountToken: false
 ---
-# The matrix' own account. No pod runs as this one: the service asks for its tokens.
+# For the matrix. No pod runs as this account; the service requests tokens for it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

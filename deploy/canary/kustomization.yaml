@@ -1,4 +1,4 @@
-# Opt-in: the place of the canary, a short pod without privilege on a node that has returned. See ../README.md.
+# Optional: the namespace for the canary, an unprivileged pod that tests a node after its reboot. See ../README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-# Whoever may create pods in here can use every Secret and account in here. Nothing else belongs in here.
+# Permission to create pods here gives access to its Secrets and service accounts. Use it for nothing else.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,4 +1,4 @@
-# The canary's account. It has no right and no token; add imagePullSecrets here if the image needs them.
+# The canary has no permissions and no token. Add imagePullSecrets here if the image needs them.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# Two replicas of CoreDNS without owning its Deployment. See README.md before applying it.
+# Keeps two CoreDNS replicas without changing its Deployment manifest. Read README.md first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,6 +1,6 @@
-# maint as one static program in an otherwise empty image. From the root of the tree:
+# A static maint binary in an otherwise empty image. From the repository root:
 #   docker build -f deploy/image/Dockerfile -t registry.example/maint:0.1.0 .
-# The compiler's image makes static programs by default (musl). Pin it by digest where builds must be repeatable.
+# The builder image links statically (musl). Pin it by digest for reproducible builds.
 FROM rust:1.95-alpine AS build
 RUN apk add --no-cache ca-certificates musl-dev
 WORKDIR /maint
@@ -13,7 +13,7 @@ COPY tests tests
 RUN cargo build --locked --release --bin maint && cp target/release/maint /usr/local/bin/maint
 
 FROM scratch
-# For webhooks; the cluster's own authority comes with the pod's service account.
+# CA certificates for webhooks. The cluster's CA comes with the pod's service account.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /usr/local/bin/maint /maint
 USER 65532:65532

@@ -1,4 +1,4 @@
-# kured's manifest has its flags in `command`; these come after them, and the last one of a name counts.
+# kured's manifest has its flags in `command`. These follow them, and the last occurrence of a flag wins.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -9,21 +9,21 @@ spec:
       containers:
         - name: kured
           args:
-            # kured asks here before every reboot. The kubelet puts the node's name in.
+            # kured queries this URL before every reboot. The kubelet substitutes the node name.
             - --prometheus-url=http://maint.maint.svc/kured/$(KURED_NODE_ID)
-            # The pace of its questions, and how long a "go" can take to be heard.
+            # The query interval, and so the longest delay before kured sees a grant.
             - --period=1m
-            # Without it kured drains for ever, and holds its lock meanwhile.
+            # Without a timeout, kured can drain and hold its lock indefinitely.
             - --drain-timeout=15m
             - --force-reboot=false
-            # A lock that runs out lets the next node go while this one is half drained.
+            # An expired lock would let the next node start while this one is half drained.
             - --lock-ttl=0
-            # maint itself holds the queue until the cluster is whole.
+            # maint delays the next node until the cluster is healthy.
             - --lock-release-delay=0
             - --concurrency=1
             - --annotate-nodes=true
             - --prefer-no-schedule-taint=weave.works/kured-node-reboot
-            # Always: the window is maint's.
+            # Always open: maint enforces the window.
             - --reboot-days=sun,mon,tue,wed,thu,fri,sat
             - --start-time=0:00
             - --end-time=23:59:59

@@ -1,5 +1,5 @@
-# The same for kured's Helm chart (keys of chart 5.x and 6.x). Its lock-ttl and lock-release-delay are off by default
-# and are not rendered as 0. The right to the lock is apart: kubectl apply --server-side -f rbac.yaml
+# The same flags for kured's Helm chart (5.x and 6.x). The chart omits lock-ttl and lock-release-delay when they are 0,
+# which is their default. Apply the RBAC separately: kubectl apply --server-side -f rbac.yaml
 configuration:
   prometheusUrl: http://maint.maint.svc/kured/$(KURED_NODE_ID)
   period: 1m

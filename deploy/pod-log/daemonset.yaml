@@ -1,4 +1,4 @@
-# One idle pod on every node, whose empty log is asked for. No drain takes it away.
+# One idle pod per node, whose empty log the probe requests. Drains leave DaemonSet pods in place.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -17,7 +17,7 @@ spec:
         app.kubernetes.io/part-of: maint
     spec:
       automountServiceAccountToken: false
-      # A full node has to make room: without this pod its pairs are unknown, and no run starts.
+      # Preempts other pods on a full node: without this pod the node's paths are unknown and no run starts.
       priorityClassName: system-node-critical
       tolerations:
         - operator: Exists
@@ -28,7 +28,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: pause
-          # A placeholder: name the pause image of your nodes with `images:` in an overlay.
+          # A placeholder: set your nodes' pause image with `images:` in an overlay.
           image: pause:3.10
           resources:
             requests:

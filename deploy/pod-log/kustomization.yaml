@@ -1,4 +1,4 @@
-# A component for the base: the matrix without `nodes/proxy`. Slower and weaker, see README.md.
+# A component for the base: the matrix without `nodes/proxy`. It is slower and weaker; see README.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

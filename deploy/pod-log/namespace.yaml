@@ -1,4 +1,4 @@
-# The probe may read every log in here. Nothing else belongs in here.
+# The probe can read every log in this namespace. Use it for nothing else.
 apiVersion: v1
 kind: Namespace
 metadata:
