@@ -449,7 +449,7 @@ mod tests {
             ("forbidden", WriteError::Forbidden("d".into()), None, "permission to create maintenances.maint.dev: d\n"),
             ("conflict", WriteError::Conflict("c".into()), Some(Exit::Conflict), "conflict with another write: c\n"),
             ("late", WriteError::TimedOut { limit }, None, "no response within 8s; the write may have been applied\n"),
-            ("refused", WriteError::Invalid("i".into()), None, "the API server does not accept it: i"),
+            ("refused", WriteError::Invalid("i".into()), None, "the API server rejected the request: i"),
         ];
         for (row, error, exit, expected) in rows {
             let error = explain(error, Permission::CREATE);

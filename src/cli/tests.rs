@@ -138,7 +138,7 @@ async fn reports_obstacles_without_writing() {
         assert!(wrote.is_empty(), "{row}: {wrote:?}");
     }
     let unknown = run(&Cluster::new(), &["reboot", "workr2", "--yes", "--action", "pod"]).await;
-    let text = "unknown node `workr2`, did you mean `worker2`?; known: worker1, worker2";
+    let text = "unknown node `workr2`, did you mean `worker2`? Known: worker1, worker2";
     assert_eq!(unknown, (Exit::Usage, text.to_owned()));
 }
 
@@ -317,5 +317,5 @@ async fn resume_wait_watches_the_run() {
     let (exit, text) = run(&moving, &["resume", "worker2"]).await;
     assert_eq!((exit, text.as_str()), (Exit::Usage, "`worker2` is a node; use the name of its run: r"));
     let (exit, text) = run(&moving, &["resume", "rr"]).await;
-    assert_eq!((exit, text.as_str()), (Exit::Usage, "unknown run `rr`, did you mean `r`?; known: r"));
+    assert_eq!((exit, text.as_str()), (Exit::Usage, "unknown run `rr`, did you mean `r`? Known: r"));
 }

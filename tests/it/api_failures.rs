@@ -52,7 +52,7 @@ fn assert_error(row: &str, run: &Run) {
     let lines: Vec<&str> = run.stderr.lines().collect();
     let [error, remedy] = lines.as_slice() else { panic!("{row}: expected two lines: {run}") };
     assert!(run.stdout.is_empty(), "{row}: {run}");
-    assert!(error.starts_with("error: ") && remedy.starts_with("  what helps: "), "{row}: {run}");
+    assert!(error.starts_with("error: ") && remedy.starts_with("  hint: "), "{row}: {run}");
 }
 
 #[test]
@@ -68,18 +68,18 @@ fn reports_malformed_objects() {
     let api = Api::new()
         .list(MAINTENANCES, vec![malformed("Maintenance")])
         .list(REPORTS, vec![malformed("MaintenanceReport")]);
-    let left_out = "left out, since it cannot be understood: Maintenance";
+    let skipped = "warning: skipped a malformed object: Maintenance";
     for (args, part) in [(&["history"][..], "Maintenance odd: "), (&["report"], "MaintenanceReport odd: ")] {
         let run = api.maint(args);
         assert_eq!(run.code, 4, "{run}");
-        assert!(run.stderr.starts_with(left_out) && run.stderr.contains(part), "{run}");
+        assert!(run.stderr.starts_with(skipped) && run.stderr.contains(part), "{run}");
     }
 }
 
 fn report(name: &str, verdict: Option<&str>) -> Value {
     let status = verdict.map(|verdict| {
         json!({
-            "verdict": verdict, "message": "nightly-2026-11-30: nobody asked for anything", "term": 1,
+            "verdict": verdict, "message": "nightly-2026-11-30: no maintenance was requested", "term": 1,
             "madeAt": "2026-11-30T05:00:00Z", "mode": "auto", "backlog": 0,
         })
     });
@@ -99,7 +99,7 @@ fn a_missing_or_unrecognized_verdict_is_unknown() {
         (Some("quiet"), 0, "√ QUIET: "),
         (Some("attention"), 5, "× ATTENTION: "),
         (Some("of-a-later-version"), 4, "? OF-A-LATER-VERSION: "),
-        (None, 4, "? window-nightly-2026-11-30 is being made"),
+        (None, 4, "? window-nightly-2026-11-30 is being generated"),
     ];
     for (verdict, code, expected) in rows {
         let run = Api::new().list(REPORTS, vec![report("window-nightly-2026-11-30", verdict)]).maint(&["report"]);
@@ -132,9 +132,9 @@ fn status_shows_kured_windows_and_the_queue() {
     let api = Api::new().list(DAEMON_SETS, vec![kured]).with_run(&request);
     let run = api.maint(&["status", "--config", &config]);
     for part in [
-        "√ mode auto; windows OPEN: all, for starts until ",
+        "√ mode auto; window status OPEN: all, runs may start until ",
         "– kured's lock: held by worker1 for ",
-        "Pending, 1 of 1 in line",
+        "Pending, 1 of 1 in queue",
     ] {
         assert!(run.stdout.contains(part), "no `{part}`: {run}");
     }
@@ -152,10 +152,10 @@ fn status_shows_kured_windows_and_the_queue() {
 fn a_truncated_response_is_an_error() {
     let (code, stderr) = run_truncated(&["report"]);
     assert_eq!(code, 1, "{stderr}");
-    assert!(stderr.starts_with("error: could not be read: ") && stderr.contains("\n  what helps: "), "{stderr}");
+    assert!(stderr.starts_with("error: read failed: ") && stderr.contains("\n  hint: "), "{stderr}");
     let (code, stderr) = run_truncated(&["lock", "show"]);
     assert_eq!(code, 4, "{stderr}");
-    assert!(stderr.contains("then cut off") && stderr.contains("\n  what helps: "), "{stderr}");
+    assert!(stderr.contains("but the body was interrupted") && stderr.contains("\n  hint: "), "{stderr}");
 }
 
 /// Runs a subcommand against a server that truncates every response except that of `/version`.

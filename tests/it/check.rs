@@ -88,7 +88,12 @@ fn an_incomplete_dump_is_never_clear() {
         r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"no","reason":"Forbidden","code":403}"#;
     let empty = "apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: \"\"\n";
     let rows: &[(&str, &[Edit], i32, &str)] = &[
-        ("volumes refused", &[("volumes.longhorn.io.yaml", "", status)], 4, "could not be read (forbidden): "),
+        (
+            "volumes refused",
+            &[("volumes.longhorn.io.yaml", "", status)],
+            4,
+            "cannot read longhorn-volumes (forbidden): ",
+        ),
         ("an empty List of attachments", &[("volumeattachments.yaml", "", empty)], 4, "--complete"),
         ("volumes cut to an empty List", &[("volumes.longhorn.io.yaml", "", empty)], 4, "--complete"),
         ("a node's spec gone", &[("nodes.json", "\"spec\"", "\"spek\"")], 4, "Node worker1: spec is missing"),
@@ -96,7 +101,7 @@ fn an_incomplete_dump_is_never_clear() {
             "DNS forgotten",
             &[("endpointslices.yaml", "apiVersion: discovery.k8s.io/v1\n", "apiVersion: discovery.k8s.io/v1beta1\n")],
             4,
-            "apiVersion is discovery.k8s.io/v1beta1, wanted discovery.k8s.io/v1",
+            "apiVersion is discovery.k8s.io/v1beta1, expected discovery.k8s.io/v1",
         ),
     ];
     for (name, edits, code, expected) in rows {
@@ -128,15 +133,15 @@ fn every_file_of_the_dump_is_needed() {
         let run = maint(&["check", "worker2", "--from", &path.display().to_string(), "--now", "2026-11-30T01:00:00Z"]);
         if let Some(kind) = name.strip_suffix("webhookconfigurations.yaml") {
             // These files only feed a warning, so a missing one is a warning too.
-            let told = format!("ObservationFailed: {kind}-webhooks could not be read");
-            assert!(run.code == 0 && run.stdout.contains(&told), "without {name}: {run}");
+            let warning = format!("ObservationFailed: cannot read {kind}-webhooks");
+            assert!(run.code == 0 && run.stdout.contains(&warning), "without {name}: {run}");
             continue;
         }
         assert_eq!(run.code, 4, "without {name}: {run}");
         let all = maint(&["check", "--from", &path.display().to_string(), "--now", "2026-11-30T01:00:00Z"]);
         assert!(all.code == 4 || all.code == 3, "without {name}: {all}");
         if name == "nodes.json" {
-            let expected = "error: cannot tell which nodes there are (partial): no file in the dump has kind Node";
+            let expected = "error: cannot list nodes (partial): no file in the dump has kind Node";
             assert!(all.stderr.starts_with(expected), "{all}");
         }
     }
@@ -147,22 +152,30 @@ fn invalid_dumps_fail_with_help() {
     let node = r#"{"apiVersion":"v1","kind":"Node","metadata":{"name":"a","resourceVersion":"1"}}"#;
     let newer = r#"{"apiVersion":"v1","kind":"Node","metadata":{"name":"a","resourceVersion":"2"}}"#;
     let rows: &[(&str, &[(&str, &str)], &str)] = &[
-        ("an empty folder", &[], "error: DUMP: the folder has no files"),
-        ("only dot files", &[(".hidden", node)], "error: DUMP: the folder has no files"),
-        ("an empty file", &[("nodes.yaml", "")], "error: DUMP/nodes.yaml: is empty"),
-        ("cut JSON", &[("n.json", "{\"apiVersion\": \"v1\",\n")], "error: DUMP/n.json:2: ends in the middle"),
-        ("cut YAML", &[("n.yaml", "apiVersion: v1\nitems:\n- a: 1\n")], "error: DUMP/n.yaml:1: has items and no kind"),
-        ("broken YAML", &[("n.yaml", "a: [1\n")], "error: DUMP/n.yaml:1: is no YAML"),
+        ("an empty folder", &[], "error: DUMP: directory contains no files"),
+        ("only dot files", &[(".hidden", node)], "error: DUMP: directory contains no files"),
+        ("an empty file", &[("nodes.yaml", "")], "error: DUMP/nodes.yaml: file is empty"),
+        (
+            "truncated JSON",
+            &[("n.json", "{\"apiVersion\": \"v1\",\n")],
+            "error: DUMP/n.json:2: unexpected end of the JSON document",
+        ),
+        (
+            "truncated YAML",
+            &[("n.yaml", "apiVersion: v1\nitems:\n- a: 1\n")],
+            "error: DUMP/n.yaml:1: document has items but no kind",
+        ),
+        ("broken YAML", &[("n.yaml", "a: [1\n")], "error: DUMP/n.yaml:1: invalid YAML"),
         (
             "a table",
             &[("n.txt", "NAME   STATUS\na      Ready\n")],
-            "error: DUMP/n.txt:1: is kubectl's table for people",
+            "error: DUMP/n.txt:1: file contains a kubectl table",
         ),
-        ("a message", &[("n.yaml", "No resources found\n")], "error: DUMP/n.yaml:1: is a message of kubectl"),
-        ("foreign YAML", &[("values.yaml", "replicas: 3\n")], "error: DUMP/values.yaml:1: is no Kubernetes object"),
-        ("a binary", &[("core", "\u{0}\u{1}")], "error: DUMP/core: is no text"),
+        ("a message", &[("n.yaml", "No resources found\n")], "error: DUMP/n.yaml:1: file contains a kubectl message"),
+        ("foreign YAML", &[("values.yaml", "replicas: 3\n")], "error: DUMP/values.yaml:1: not a Kubernetes object"),
+        ("a binary", &[("core", "\u{0}\u{1}")], "error: DUMP/core: not a text file"),
         ("two moments", &[("a", node), ("b", newer)], "error: DUMP/b:1: Node a differs from the one in DUMP/a:1"),
-        ("no clock", &[("a", node)], "error: DUMP: no Lease tells when the dump was taken"),
+        ("no clock", &[("a", node)], "error: DUMP: cannot determine the time of the dump, because it has no Lease"),
     ];
     for (name, files, expected) in rows {
         let (_folder, path) = folder(files);
@@ -184,7 +197,7 @@ fn rejects_an_oversized_file_without_reading_it() {
     file.set_len(512 * 1024 * 1024 + 1).expect("sparse");
     let run = maint(&["check", "--from", &path]).without(&path);
     assert_eq!(run.code, 1, "{run}");
-    assert!(run.stderr.starts_with("error: DUMP/big.json: has 536870913 bytes, the limit is 536870912"), "{run}");
+    assert!(run.stderr.starts_with("error: DUMP/big.json: file has 536870913 bytes, the limit is 536870912"), "{run}");
 }
 
 #[test]
@@ -193,12 +206,12 @@ fn usage_errors() {
         (
             "an unknown node",
             &["check", "workr2", "--from", DUMP],
-            "error: unknown node `workr2`, did you mean `worker2`?; known: worker1, worker2, worker3\n",
+            "error: unknown node `workr2`, did you mean `worker2`? Known: worker1, worker2, worker3\n",
         ),
         (
             "an unknown scope",
             &["check", "--scope", "rebot", "--from", DUMP],
-            "error: unknown scope `rebot`, did you mean `reboot`?; known: service-restart, reboot, power-off\n",
+            "error: unknown scope `rebot`, did you mean `reboot`? Known: service-restart, reboot, power-off\n",
         ),
         (
             "an unknown moment",
@@ -234,5 +247,5 @@ fn usage_errors() {
 #[test]
 fn now_flag_sets_the_clock() {
     let run = maint(&["check", "worker2", "--from", DUMP, "--now", "2026-11-30T03:00:00+02:00"]);
-    assert!(run.stdout.contains("judged at 2026-11-30T01:00:00Z (as given by --now)"), "{run}");
+    assert!(run.stdout.contains("evaluated at 2026-11-30T01:00:00Z (set by --now)"), "{run}");
 }

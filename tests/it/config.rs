@@ -5,7 +5,7 @@ use crate::support::{DUMP, assert_run, folder, maint, maint_with};
 #[test]
 fn the_shipped_file_is_valid() {
     let run = maint(&["config", "check", "config/maint.toml"]);
-    assert_eq!((run.code, run.stdout.as_str()), (0, "config/maint.toml is fine\n"), "{run}");
+    assert_eq!((run.code, run.stdout.as_str()), (0, "config/maint.toml is valid\n"), "{run}");
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn rejects_invalid_files() {
     }
     let run = maint(&["config", "check", "no/such.toml"]);
     assert_eq!(run.code, 1, "{run}");
-    assert!(run.stderr.starts_with("error: no/such.toml: cannot be read: No such file"), "{run}");
+    assert!(run.stderr.starts_with("error: cannot read no/such.toml: No such file"), "{run}");
     let run = maint(&["config", "check"]);
     assert_eq!(run.code, 2, "{run}");
 }
@@ -78,6 +78,6 @@ fn applies_a_configured_scope_and_policy() {
     let run =
         maint(&["check", "worker2", "--from", DUMP, "--scope", "disk-swap", "--config", &format!("{path}/maint.toml")]);
     assert_eq!(run.code, 0, "{run}");
-    assert!(run.stdout.contains("scope disk-swap, strategy drain (the configuration says so)"), "{run}");
+    assert!(run.stdout.contains("scope disk-swap, strategy drain (set in the configuration)"), "{run}");
     assert!(!run.stdout.contains(" attachments "), "{run}");
 }

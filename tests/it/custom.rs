@@ -52,7 +52,7 @@ fn evaluates_the_examples_on_a_dump() {
         assert!(run.code == 3 && run.stdout.contains("; runbook: Run `ceph status` in the toolbox"), "{run}");
     }
     let run = with(&examples(), &["check", "worker2", "--from", DUMP]);
-    assert!(run.code == 4 && run.stdout.contains("the cluster does not have the kind"), "{run}");
+    assert!(run.code == 4 && run.stdout.contains("the kind does not exist in this cluster"), "{run}");
 }
 
 #[test]

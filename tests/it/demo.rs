@@ -14,21 +14,21 @@ fn prints_the_full_timeline() {
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
     let mut rest = run.stdout.as_str();
     for part in [
-        "night: a volume that rebuilds",
-        "It is ",
-        "02:04:00  maint n1  Pending: waits for longhorn-volumes",
-        "Longhorn is done",
-        "Draining: cordoned; pods are evicted",
+        "night: a volume rebuilds",
+        "simulated time is ",
+        "02:04:00  maint n1  Pending: waiting for longhorn-volumes",
+        "The rebuild is complete",
+        "Draining: cordoned; evicting pods",
         "kured n1  Triggering reboot for node n1",
         "maint n1  Held: API server n2 has no session to n1's agent",
         "message   n1 is HELD (KubeletUnreachable)",
         "maint resume n1-",
         "restarts k3s on n1",
-        "maint n1  Uncordoning: proven: matrix 9/9",
+        "maint n1  Uncordoning: verified: matrix 9/9",
         "maint n1  Succeeded: boot",
         "kured n3  Triggering reboot for node n3",
         "maint n3  Succeeded: boot",
-        "2 nodes maintained and proven (n1, n3); 1 node waiting (n2)",
+        "2 nodes maintained and verified (n1, n3); 1 node waiting (n2)",
     ] {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place: {run}")).1;
     }
@@ -44,7 +44,7 @@ fn json_contains_the_result() {
     assert_eq!(document["endedAsItShould"], true);
     assert_eq!(document["report"]["status"]["verdict"], "observed");
     let timeline = run.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(timeline.contains("would have begun"), "the timeline goes to stderr: {run}");
+    assert!(timeline.contains("would have started"), "the timeline goes to stderr: {run}");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
     let args = ["post-check", "--timeout", "0s", "--kubeconfig", &kubeconfig, "--config", &config];
     let run = maint_with(&args, &[("LANG", "C.UTF-8")]);
     assert_eq!(run.code, 0, "{run}");
-    assert!(run.stdout.contains(&format!("live API server {address}, since the server of ")), "{run}");
+    assert!(run.stdout.contains(&format!("live API server {address}, because the server of ")), "{run}");
 }
 
 /// A child process that is killed on drop.
@@ -120,21 +120,21 @@ fn subcommands_work_on_the_served_cluster() {
         rest.split(' ').next().unwrap_or_default().to_owned()
     };
     let (kubeconfig, config) = (of("KUBECONFIG="), of("MAINT_CONFIG="));
-    lines.find(|line| line.contains("Ctrl-C ends it")).expect("it keeps serving after the scenario");
+    lines.find(|line| line.contains("Press Ctrl-C to stop")).expect("it keeps serving after the scenario");
     let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str())];
     let run_maint =
         |args: &[&str]| -> Run { maint_with(&[args, &["--kubeconfig", &kubeconfig]].concat(), &environment) };
     let rows: &[(&[&str], i32, &str)] = &[
         (&["status"], 0, "n3    yes"),
-        (&["matrix"], 0, "WHOLE 9 of 9"),
-        (&["matrix", "--sweeps", "2", "--every", "1s"], 0, ", 2 sweeps, fresh connections, "),
-        (&["matrix", "--node", "n2"], 0, "WHOLE 5 of 5 paths whole\n3 API servers x 3 nodes"),
+        (&["matrix"], 0, "HEALTHY 9 of 9"),
+        (&["matrix", "--sweeps", "2", "--every", "1s"], 0, ", 2 sweeps, new connections, "),
+        (&["matrix", "--node", "n2"], 0, "HEALTHY 5 of 5 paths reachable\n3 API servers x 3 nodes"),
         (&["matrix", "--node", "n22"], 2, "unknown node `n22`, did you mean `n2`?"),
         (&["post-check", "--settle", "1s", "--timeout", "1m"], 0, "CLEAR "),
         (&["check", "n2"], 3, "n2 BLOCKED by window (OutsideWindow)"),
         (&["doctor"], 0, "READY"),
         (&["history"], 0, "Succeeded"),
-        (&["report"], 0, "3 nodes maintained and proven"),
+        (&["report"], 0, "3 nodes maintained and verified"),
         (&["lock", "show"], 0, "FREE"),
         (&["hold", "n1", "--reason", "mine"], 0, "n1"),
         (&["release", "n1"], 0, "n1"),

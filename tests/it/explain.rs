@@ -29,7 +29,7 @@ fn every_gate_and_every_reason_can_be_explained() {
     for reason in [Reason::LonghornVolumeRebuilding, Reason::ObservationFailed] {
         let run = maint(&["explain", reason.as_str()]);
         assert_eq!(run.code, 0, "{run}");
-        assert!(run.stdout.contains(reason.as_str()) && run.stdout.contains("Given by: "), "{run}");
+        assert!(run.stdout.contains(reason.as_str()) && run.stdout.contains("Reported by: "), "{run}");
     }
 }
 

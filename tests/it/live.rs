@@ -44,7 +44,7 @@ fn assert_error(row: &str, run: &Run, parts: &[&str]) {
     assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{row}: {run}");
     let lines: Vec<&str> = run.stderr.lines().collect();
     let [error, remedy] = lines.as_slice() else { panic!("{row}: expected two lines: {run}") };
-    assert!(error.starts_with("error: ") && remedy.starts_with("  what helps: "), "{row}: {run}");
+    assert!(error.starts_with("error: ") && remedy.starts_with("  hint: "), "{row}: {run}");
     for part in parts {
         assert!(run.stderr.contains(part), "{row}: no `{part}`: {run}");
     }
@@ -69,17 +69,22 @@ fn unusable_kubeconfigs() {
     let closed = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
     let good = kubeconfig(&format!("https://{closed}"));
     let rows: &[(&str, &str, &[&str], &[&str])] = &[
-        ("an unknown context", &good, &["--context", "prod"], &["no context `prod`; it has: good, dangling"]),
+        (
+            "an unknown context",
+            &good,
+            &["--context", "prod"],
+            &["no context `prod`; available contexts: good, dangling"],
+        ),
         ("a context without its cluster", &good, &["--context", "dangling"], &["gone"]),
-        ("a closed port", &good, &[], &[&closed.to_string(), "does not answer", "refused"]),
-        ("invalid YAML", "{ clusters: [", &[], &["the kubeconfig cannot be used", "config"]),
-        ("an empty file", "", &[], &["names no current context; it has: none"]),
-        ("no URL", &kubeconfig("not a url"), &[], &["the kubeconfig cannot be used"]),
+        ("a closed port", &good, &[], &[&closed.to_string(), "cannot reach the API server", "refused"]),
+        ("invalid YAML", "{ clusters: [", &[], &["invalid kubeconfig", "config"]),
+        ("an empty file", "", &[], &["has no current context; available contexts: none"]),
+        ("no URL", &kubeconfig("not a url"), &[], &["invalid kubeconfig"]),
         (
             "an unresolvable name",
             &kubeconfig("https://nowhere.invalid:6443"),
             &[],
-            &["nowhere.invalid", "does not answer"],
+            &["nowhere.invalid", "cannot reach the API server"],
         ),
     ];
     for (row, text, flags, parts) in rows {
@@ -96,7 +101,7 @@ fn a_port_that_never_responds() {
     let address = listener.local_addr().expect("an address").to_string();
     let (_folder, path) = folder(&[("config", &kubeconfig(&format!("https://{address}")))]);
     let run = maint_with(&["matrix", "--kubeconfig", &format!("{path}/config")], &[("HOME", &path)]);
-    assert_error("hangs", &run, &[&address, "does not answer"]);
+    assert_error("hangs", &run, &[&address, "cannot reach the API server"]);
 }
 
 #[test]

@@ -152,17 +152,17 @@ fn usage_errors() {
         (
             "no such node",
             &["plan", "workr2", "--from", DUMP],
-            "error: unknown node `workr2`, did you mean `worker2`?; known: worker1, worker2, worker3\n",
+            "error: unknown node `workr2`, did you mean `worker2`? Known: worker1, worker2, worker3\n",
         ),
         (
             "no such scope",
             &["plan", "--scope", "rebot", "--from", DUMP],
-            "error: unknown scope `rebot`, did you mean `reboot`?; known: service-restart, reboot, power-off\n",
+            "error: unknown scope `rebot`, did you mean `reboot`? Known: service-restart, reboot, power-off\n",
         ),
         (
             "a time without a zone",
             &["plan", "worker2", "--from", DUMP, "--at", "01:00"],
-            "error: invalid value '01:00' for '--at <TIME>': wanted a time with its zone, such as 2026-12-05T01:00:00Z",
+            "error: invalid value '01:00' for '--at <TIME>': expected a time with a zone, such as 2026-12-05T01:00:00Z",
         ),
         (
             "--now without a dump",

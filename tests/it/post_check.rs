@@ -83,7 +83,7 @@ fn reports_when_the_replenishment_wait_ends() {
     let run = maint(&["post-check", "--from", &path]);
     assert_eq!(run.code, 3, "{run}");
     assert!(run.stdout.starts_with("BLOCKED by longhorn-volumes (LonghornVolumeDegraded)"), "{run}");
-    assert!(run.stdout.contains("; it waits until 01:05:01Z (in 00:05:01)"), "{run}");
+    assert!(run.stdout.contains("; waiting until 01:05:01Z (in 5m1s)"), "{run}");
     let run = maint(&["post-check", "--from", &path, "-o", "json"]);
     let document: Value = serde_json::from_str(&run.stdout).expect("one document");
     assert_eq!(document["lines"][0]["until"], "2026-11-30T01:05:01Z", "{document}");
@@ -114,7 +114,7 @@ fn an_unverifiable_cluster_fails_without_writes() {
     let api = Api::new();
     let run = api.maint(&["post-check", "--timeout", "0s"]);
     assert!(run.code == 3 || run.code == 4, "{run}");
-    assert!(run.stderr.is_empty() && run.stdout.contains("maint only reports, a person decides"), "{run}");
+    assert!(run.stderr.is_empty() && run.stdout.contains("maint only reports problems"), "{run}");
     assert!(api.writes().is_empty(), "{:?}", api.writes());
 }
 
@@ -144,14 +144,14 @@ fn tries_every_known_api_server_and_reports_each_error() {
     assert_eq!((run.code, run.stdout.as_str()), (7, ""), "{run}");
     let lines: Vec<&str> = run.stderr.lines().collect();
     let [error, remedy] = lines.as_slice() else { panic!("expected two lines: {run}") };
-    assert!(error.starts_with("error: no API server answers (") && remedy.starts_with("  what helps: "), "{run}");
+    assert!(error.starts_with("error: no API server responds after ") && remedy.starts_with("  hint: "), "{run}");
     for address in [&first, &second] {
         assert!(error.contains(address.as_str()), "{address}: {run}");
     }
     // It retries until the timeout and reports the wait.
     let run = post_check(&server, &settings, &["--timeout", "1s"]);
     assert_eq!(run.code, 7, "{run}");
-    assert!(run.stderr.starts_with("00:00:00 waits for an API server that answers: "), "{run}");
+    assert!(run.stderr.starts_with("0s waiting for an API server to respond: "), "{run}");
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
         .expect("the binary runs");
     let mut stderr = BufReader::new(waiting.stderr.take().expect("its stderr")).lines().map(|line| line.expect("text"));
     let first = stderr.next().expect("a line");
-    assert!(first.starts_with("00:00:00 waits for an API server that answers: "), "{first}");
+    assert!(first.starts_with("0s waiting for an API server to respond: "), "{first}");
     let api = Api::new();
     let output = api.with_at(&address, |_| {
         let second = stderr.next().expect("a line");
@@ -177,7 +177,7 @@ fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
         (second, waiting.wait_with_output().expect("it ends"))
     });
     let (second, output) = output;
-    assert!(second.contains(" waits for ") && second.contains("unknown: "), "a response arrived: {second}");
+    assert!(second.contains(" waiting for ") && second.contains("unknown: "), "a response arrived: {second}");
     let stdout = String::from_utf8(output.stdout).expect("UTF-8");
     assert_eq!(output.status.code(), Some(130), "{stdout}");
     assert!(stdout.starts_with("UNKNOWN ") || stdout.starts_with("BLOCKED "), "{stdout}");
@@ -190,6 +190,6 @@ fn permanent_errors_fail_immediately() {
     for (row, text) in rows {
         let run = post_check(&text, "", &["--timeout", "10m"]);
         assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{row}: {run}");
-        assert!(run.stderr.contains("\n  what helps: "), "{row}: {run}");
+        assert!(run.stderr.contains("\n  hint: "), "{row}: {run}");
     }
 }

@@ -66,12 +66,12 @@ async fn one_node() {
     measure("", true, Some(worker(7)), |code, text| {
         assert_eq!(code, 0, "{text}");
         for counted in [
-            format!("all other {} nodes are Ready", nodes - 1),
-            format!("all {volumes} Longhorn volumes are whole"),
-            format!("all {nodes} Longhorn nodes are Ready"),
-            "on node-00007 asks maint".to_owned(),
+            format!(" {} other nodes are Ready", nodes - 1),
+            format!(" {volumes} Longhorn volumes healthy"),
+            format!(" {nodes} Longhorn nodes Ready"),
+            "on node-00007 queries maint".to_owned(),
             "9 pods".to_owned(),
-            "all 3 paths with an end on node-00007 are whole".to_owned(),
+            " 3 paths involving node-00007 reachable".to_owned(),
         ] {
             assert!(text.contains(&counted), "no `{counted}` in {text}");
         }
@@ -82,7 +82,7 @@ async fn one_node() {
 #[tokio::test]
 async fn one_node_without_volumes() {
     measure(".no_volumes", false, Some(worker(7)), |code, text| {
-        assert!(code == 0 && text.contains(&format!("all other {} nodes are Ready", nodes() - 1)), "{text}");
+        assert!(code == 0 && text.contains(&format!(" {} other nodes are Ready", nodes() - 1)), "{text}");
     })
     .await;
 }
@@ -96,7 +96,7 @@ async fn every_node() {
         assert!(summary.ends_with(&format!(" and {} more", nodes() - 6)), "{text}");
         // A slow machine may not finish a large matrix within the sweep's time limit, which maint reports.
         let mut unknown = text.lines().filter(|line| line.starts_with("  ? "));
-        assert!(unknown.all(|line| line.contains("already took")), "{text}");
+        assert!(unknown.all(|line| line.contains("hanging or slow")), "{text}");
     })
     .await;
 }

@@ -24,7 +24,7 @@ fn record(phase: &str) -> Value {
             "outcome": "Proven", "message": "boot b1 -> b2, matrix 9/9 -> 9/9", "stepStartedAt": "2026-11-30T01:20:00Z",
             "node": {"bootIdBefore": "b1", "bootIdAfter": "b2", "kernelBefore": "6.8", "kernelAfter": "6.9"},
             "timeline": [
-                {"at": "2026-11-30T01:00:01Z", "phase": "Pending", "message": "wished"},
+                {"at": "2026-11-30T01:00:01Z", "phase": "Pending", "message": "requested"},
                 {"at": "2026-11-30T01:20:00Z", "phase": phase, "message": "boot b1 -> b2"},
             ],
         },
@@ -43,7 +43,7 @@ fn usage_errors_need_no_cluster() {
         (
             "a scope without a reboot",
             &["reboot", "w", "--scope", "service-restart", "--yes"],
-            "error: scope `service-restart` does not reboot\n  what helps: maint run NODE --scope service-restart -- COMMAND\n",
+            "error: scope `service-restart` does not reboot\n  hint: maint run NODE --scope service-restart -- COMMAND\n",
         ),
         (
             "an unknown action",
@@ -58,29 +58,29 @@ fn usage_errors_need_no_cluster() {
         (
             "a gate that cannot be overridden",
             &["reboot", "w", "--action", "pod", "--yes", "--override", "control-plane=x"],
-            "error: gate control-plane cannot be waived: ",
+            "error: gate control-plane cannot be overridden: ",
         ),
         (
             "no reason",
             &["reboot", "w", "--action", "pod", "--yes", "--override", "attachments"],
-            "error: --override attachments needs a reason: --override 'attachments=WHY'\n",
+            "error: --override attachments needs a reason: --override 'attachments=REASON'\n",
         ),
         (
             "a weaker strategy than the scope's",
             &["reboot", "w", "--action", "pod", "--yes", "--strategy", "cordon-only"],
-            "error: scope `reboot` drains: --strategy may ask for more than the scope, never for less\n",
+            "error: scope `reboot` requires a drain; --strategy cannot be weaker than the scope's strategy\n",
         ),
         (
             "an invalid --wait",
             &["reboot", "w", "--wait", "soon"],
-            "error: invalid value 'soon' for '--wait <DURATION>': wanted a",
+            "error: invalid value 'soon' for '--wait <DURATION>': expected a",
         ),
         (
             "no terminal and no --yes",
             &["reboot", "w", "--action", "pod"],
-            "error: nobody can be asked, since this is no terminal: say --yes to mean it\n",
+            "error: cannot ask for confirmation without a terminal; use --yes to confirm\n",
         ),
-        ("a blank --as", &["reboot", "w", "--action", "pod", "--yes", "--as", " "], "error: --as needs a name"),
+        ("a blank --as", &["reboot", "w", "--action", "pod", "--yes", "--as", " "], "error: --as must not be empty"),
         (
             "no command",
             &["run", "w", "--scope", "reboot", "--yes"],
@@ -89,7 +89,7 @@ fn usage_errors_need_no_cluster() {
         (
             "no such command",
             &["run", "w", "--scope", "reboot", "--yes", "--", "no-such-command"],
-            "error: there is no command `no-such-command` on this machine\n",
+            "error: command `no-such-command` not found on this machine\n",
         ),
         (
             "no reason to hold",
@@ -99,17 +99,17 @@ fn usage_errors_need_no_cluster() {
         (
             "an invalid --until",
             &["halt", "--until", "tomorrow"],
-            "error: invalid value 'tomorrow' for '--until <WHEN>': wanted a time with its zone",
+            "error: invalid value 'tomorrow' for '--until <WHEN>': expected a time with a zone",
         ),
         (
             "an invalid --at",
             &["windows", "--at", "yesterday"],
-            "error: invalid value 'yesterday' for '--at <TIME>': wanted a time with its zone, such as 2026-12-05T01:00:00Z",
+            "error: invalid value 'yesterday' for '--at <TIME>': expected a time with a zone, such as 2026-12-05T01:00:00Z",
         ),
         (
             "an invalid --now",
             &["doctor", "--from", "x", "--now", "12:00"],
-            "error: invalid value '12:00' for '--now <TIME>': wanted a time with its zone",
+            "error: invalid value '12:00' for '--now <TIME>': expected a time with a zone",
         ),
     ];
     for (name, arguments, expected) in rows {
@@ -124,7 +124,7 @@ fn fails_without_a_kubeconfig() {
     for arguments in [&["status"][..], &["history"], &["show", "r"], &["halt"], &["unhalt"], &["cancel", "r"]] {
         let run = maint(arguments);
         assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{run}");
-        assert!(run.stderr.starts_with("error: no kubeconfig, and not in a pod"), "{run}");
+        assert!(run.stderr.starts_with("error: no kubeconfig found, and not running in a pod"), "{run}");
     }
 }
 
@@ -145,7 +145,7 @@ fn the_crds_are_yaml_for_kubectl() {
 fn missing_crds_and_permissions_print_a_remedy() {
     let missing = || Api::new().with_response(&format!("GET {MAINTENANCES}"), 404, json!("404 page not found"));
     let refused = |request: &str| Api::new().with_run(&record("Held")).refuse(request, 403, "User \"anna\" cannot");
-    let crds = "error: the cluster does not know maint's records: their CRDs are not installed\n  what helps: maint crds | kubectl apply -f -\n";
+    let crds = "error: maint's CRDs are not installed in this cluster\n  hint: maint crds | kubectl apply -f -\n";
     let reboot = &["reboot", "worker1", "--action", "pod", "--yes"][..];
     let rows: Vec<(&str, Api, &[&str], &str)> = vec![
         ("status", missing(), &["status"], crds),
@@ -157,38 +157,38 @@ fn missing_crds_and_permissions_print_a_remedy() {
             "create",
             refused(&format!("POST {MAINTENANCES}")),
             reboot,
-            "error: you lack the right to create maintenances.maint.dev: ",
+            "error: you do not have permission to create maintenances.maint.dev: ",
         ),
         (
             "list",
             refused(&format!("GET {MAINTENANCES}")),
             &["history"],
-            "error: you lack the right to list maintenances.maint.dev: ",
+            "error: you do not have permission to list maintenances.maint.dev: ",
         ),
         (
             "resume",
             refused(&format!("PATCH {MAINTENANCES}/worker2-x7k2m")),
             &["resume", "worker2-x7k2m"],
-            "error: you lack the right to patch maintenances.maint.dev: ",
+            "error: you do not have permission to patch maintenances.maint.dev: ",
         ),
         (
             "hold",
             refused("PATCH /api/v1/nodes/worker1"),
             &["hold", "worker1", "--reason", "r"],
-            "error: you lack the right to patch nodes: ",
+            "error: you do not have permission to patch nodes: ",
         ),
         (
             "halt",
             refused(&format!("PATCH {CONFIG_MAPS}/maint-control")),
             &["halt"],
-            "error: you lack the right to patch configmaps: ",
+            "error: you do not have permission to patch configmaps: ",
         ),
     ];
     for (name, api, arguments, expected) in rows {
         let run = api.maint(arguments);
         assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{name}: {run}");
         assert!(run.stderr.starts_with(expected), "{name}: {run}");
-        assert!(run.stderr.contains("\n  what helps: "), "{name}: {run}");
+        assert!(run.stderr.contains("\n  hint: "), "{name}: {run}");
     }
 }
 
@@ -201,7 +201,7 @@ fn shows_a_run() {
     assert_eq!(document["kind"], "MaintenanceResult");
     assert_eq!(document["status"]["node"]["bootIdAfter"], "b2");
     let run = api.maint(&["show", "worker2-x7k2"]);
-    let expected = "error: unknown record `worker2-x7k2`, did you mean `worker2-x7k2m`?; known: worker2-x7k2m\n";
+    let expected = "error: unknown run `worker2-x7k2`, did you mean `worker2-x7k2m`? Known: worker2-x7k2m\n";
     assert_eq!((run.code, run.stderr.as_str()), (2, expected), "{run}");
 }
 
@@ -209,11 +209,11 @@ fn shows_a_run() {
 fn lists_the_history() {
     let api = Api::new().with_run(&record("Succeeded"));
     let run = api.maint(&["history"]);
-    let expected = "  CREATED               NAME           NODE     SCOPE   RESULT              TOOK      MESSAGE
-  2026-11-30T01:00:00Z  worker2-x7k2m  worker2  reboot  Succeeded (Proven)  00:20:00  boot b1 -> b2, matrix 9/9 -> 9/9
+    let expected = "  CREATED               NAME           NODE     SCOPE   RESULT              DURATION  MESSAGE
+  2026-11-30T01:00:00Z  worker2-x7k2m  worker2  reboot  Succeeded (Proven)  20m       boot b1 -> b2, matrix 9/9 -> 9/9
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
-    assert_eq!(api.maint(&["history", "--node", "worker1"]).stdout, "no records\n");
+    assert_eq!(api.maint(&["history", "--node", "worker1"]).stdout, "no maintenances found\n");
 }
 
 #[test]
@@ -222,10 +222,15 @@ fn status_output_and_exit_codes() {
     let halt = json!({"metadata": {"name": "maint-control", "namespace": "maint"},
         "data": {"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#}});
     let rows: Vec<(&str, Api, i32, &str)> = vec![
-        ("no leader", Api::new(), 0, "‼ NO LEADER: nothing starts or goes on\n  context fake (http://127.0.0.1:"),
-        ("held", Api::new().with_run(&record("Held")), 5, "× HELD worker2: a person is needed, nothing else starts\n"),
+        ("no leader", Api::new(), 0, "‼ NO LEADER: no run starts or continues\n  context fake (http://127.0.0.1:"),
+        (
+            "held",
+            Api::new().with_run(&record("Held")),
+            5,
+            "× HELD worker2: operator action required; no other run starts\n",
+        ),
         ("held and unreadable", forbidden(Api::new().with_run(&record("Held"))), 5, "× HELD worker2: "),
-        ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: parts could not be read\n"),
+        ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: some data could not be read\n"),
         (
             "a malformed Maintenance",
             Api::new().with_run(&{
@@ -234,7 +239,7 @@ fn status_output_and_exit_codes() {
                 malformed
             }),
             4,
-            "? UNKNOWN: parts could not be read\n",
+            "? UNKNOWN: some data could not be read\n",
         ),
         ("halted", Api::new().list(CONFIG_MAPS, vec![halt]), 0, "‼ HALTED by ben: storm\n"),
     ];
@@ -254,8 +259,8 @@ fn halt_and_hold_write_their_documents() {
     let api = Api::new().with_run(&record("Draining"));
     let run = api.maint(&["halt", "--reason", "storm", "--until", "2999-01-01T00:00:00Z"]);
     let expected = "\
-halted until 2999-01-01T00:00:00Z: nothing starts, no pod is evicted, no reboot is released
-  worker2-x7k2m (Draining): its node stays as it is, cordoned; `maint cancel` puts it back after unhalt
+halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reboots are granted
+  worker2-x7k2m (Draining): paused, and the node stays cordoned; `maint cancel` rolls it back after unhalt
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     let writes = api.writes();
@@ -267,22 +272,26 @@ halted until 2999-01-01T00:00:00Z: nothing starts, no pod is evicted, no reboot 
     );
 
     let run = api.maint(&["unhalt"]);
-    assert_eq!((run.code, run.stdout.as_str()), (0, "nothing was halted\n"), "{run}");
+    assert_eq!((run.code, run.stdout.as_str()), (0, "maintenance was not halted\n"), "{run}");
     assert!(api.writes()[1].1["data"]["halt"].is_null());
 
     let api = Api::new().with_run(&record("Draining"));
     let run = api.maint(&["hold", "worker2", "--reason", "disk", "--as", "carl"]);
     let expected = "\
-worker2 is on hold until `maint release worker2`: no run of it starts, and its cordon is left alone
-  worker2-x7k2m (Draining): backs out and ends Cancelled; the cordon is left to you
+worker2 is on hold until `maint release worker2`: maint starts no runs on it and does not change its cordon
+  worker2-x7k2m (Draining): backs out and ends Cancelled; the node stays cordoned until you uncordon it
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
-    assert_eq!(run.stderr, "it replaces the hold of ben: disk swap\n", "{run}");
+    assert_eq!(run.stderr, "replaced the hold set by ben: disk swap\n", "{run}");
     let hold = api.writes()[0].1["metadata"]["annotations"]["maint.dev/hold"].clone();
     assert_eq!(hold, r#"{"by":"carl","reason":"disk"}"#);
 
     let run = api.maint(&["release", "worker2"]);
-    assert_eq!((run.code, run.stdout.as_str()), (0, "worker2 is released; it was held by ben: disk swap\n"), "{run}");
+    assert_eq!(
+        (run.code, run.stdout.as_str()),
+        (0, "released worker2; removed the hold set by ben: disk swap\n"),
+        "{run}"
+    );
     let run = api.maint(&["release", "worker1"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, "worker1 was not on hold\n"), "{run}");
     let run = api.maint(&["hold", "workr1", "--reason", "r"]);
@@ -294,17 +303,27 @@ worker2 is on hold until `maint release worker2`: no run of it starts, and its c
 #[test]
 fn operator_commands_depend_on_the_phase() {
     let rows: &[(&str, &[&str], i32, &str)] = &[
-        ("Held", &["resume", "worker2-x7k2m", "--accept"], 0, "worker2-x7k2m: heard; it goes on as if green"),
-        ("Draining", &["resume", "worker2-x7k2m"], 6, "error: the run is Draining: only a held one can be resumed\n"),
-        ("Held", &["cancel", "worker2-x7k2m", "--accept"], 0, "worker2-x7k2m: heard; the node is uncordoned unproven"),
+        (
+            "Held",
+            &["resume", "worker2-x7k2m", "--accept"],
+            0,
+            "worker2-x7k2m: accepted; the run continues as if verification had passed",
+        ),
+        ("Draining", &["resume", "worker2-x7k2m"], 6, "error: the run is Draining: only a Held run can be resumed\n"),
+        (
+            "Held",
+            &["cancel", "worker2-x7k2m", "--accept"],
+            0,
+            "worker2-x7k2m: accepted; the node is uncordoned without verification",
+        ),
         (
             "Held",
             &["cancel", "worker2-x7k2m"],
             6,
-            "error: the run is Held: to call it off is to uncordon the node unproven",
+            "error: the run is Held: cancelling uncordons the node without verification",
         ),
-        ("Succeeded", &["cancel", "worker2-x7k2m"], 6, "error: the run is over: Succeeded\n"),
-        ("Returning", &["done", "worker2-x7k2m"], 6, "error: action `pod` says itself when it is over"),
+        ("Succeeded", &["cancel", "worker2-x7k2m"], 6, "error: the run has finished: Succeeded\n"),
+        ("Returning", &["done", "worker2-x7k2m"], 6, "error: action `pod` completes by itself"),
     ];
     for (phase, arguments, code, expected) in rows {
         let api = Api::new().with_run(&record(phase));
@@ -360,7 +379,7 @@ fn a_detached_reboot_prints_its_name() {
     assert_eq!(spec, &expected);
     let run = Api::new().with_run(&record("Draining")).maint(&["reboot", "worker2", "--action", "pod", "--yes"]);
     let expected =
-        "error: a run of worker2 is in flight: worker2-x7k2m (Draining)\n  what helps: maint show worker2-x7k2m\n";
+        "error: a run on worker2 is in progress: worker2-x7k2m (Draining)\n  hint: maint show worker2-x7k2m\n";
     assert_eq!((run.code, run.stderr.as_str()), (6, expected), "{run}");
 }
 
@@ -377,7 +396,7 @@ fn an_interrupt_stops_only_the_watch() {
         let mut stderr = BufReader::new(child.stderr.take().expect("piped"));
         let mut text = String::new();
         stderr.read_line(&mut text).expect("a line");
-        assert!(text.starts_with("heard; "), "{text}");
+        assert!(text.starts_with("accepted; "), "{text}");
         let id = nix::unistd::Pid::from_raw(child.id().try_into().expect("an id"));
         nix::sys::signal::kill(id, nix::sys::signal::Signal::SIGINT).expect("sent");
         let code = child.wait().expect("ended").code();
@@ -386,7 +405,7 @@ fn an_interrupt_stops_only_the_watch() {
     });
     assert_eq!(code, Some(130), "{stderr}");
     assert!(
-        stderr.contains("interrupted: only the watching ends, the run goes on\n  look: maint show worker2-x7k2m\n"),
+        stderr.contains("interrupted: stopped watching, but the run continues\n  see: maint show worker2-x7k2m\n"),
         "{stderr}"
     );
     assert_eq!(api.writes().len(), 1, "one resume and no cancel");

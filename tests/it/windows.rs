@@ -46,7 +46,7 @@ fn as_json() {
 fn defaults_to_the_system_clock() {
     let run = maint(&["windows"]);
     assert_eq!(run.code, 0, "{run}");
-    assert!(run.stdout.contains("(clock of this machine)\n"), "{run}");
+    assert!(run.stdout.contains("(local clock)\n"), "{run}");
     let odd = maint(&["windows", "--at", "tomorrow"]);
     assert_eq!(odd.code, 2, "{odd}");
 }

@@ -415,7 +415,7 @@ fn selects_the_pods_of_daemon_sets() {
         (
             "no agents",
             vec![("daemonsets", list(&[node("a", "1")])), pods.clone()],
-            "failed partial: the DaemonSets that tell",
+            "failed partial: cannot read the DaemonSets to find the network agents' pods",
         ),
         (
             "pods of another namespace only",
@@ -431,7 +431,7 @@ fn selects_the_pods_of_daemon_sets() {
                 ),
                 pods,
             ],
-            "failed partial: DaemonSet odd: status is missing: it may be the network agents'",
+            "failed partial: DaemonSet odd: status is missing; this DaemonSet might be the network agents'",
         ),
     ];
     for (row, files, expected) in rows {

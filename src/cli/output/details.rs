@@ -517,12 +517,12 @@ matrix
   a
 
 dns
-  NO DNS for 4 s (unknown for 6 s), 2 changes; not watched for 5 s, in which a short gap may have been missed
+  NO DNS for 4s (unknown for 6s), 2 changes; not observed for 5s, so a short outage may have been missed
   2026-11-30T01:10:00Z  1 ready
   2026-11-30T01:10:10Z  NONE ready
   2026-11-30T01:10:14Z  unknown
   2026-11-30T01:10:20Z  1 ready
-  2026-11-30T01:10:30Z  counted until here
+  2026-11-30T01:10:30Z  end of measurement
 
 operator commands
   cancel  2026-11-30T01:21:00Z  by ben

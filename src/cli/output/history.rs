@@ -167,7 +167,7 @@ mod tests {
         ];
         let expected = "  CREATED               NAME  NODE     SCOPE   RESULT     DURATION  MESSAGE
   2026-11-30T01:10:00Z  c     worker2  reboot  Draining   -         m
-  2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  00:20:00  m
+  2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  20m       m
   and 1 older: use --limit to show more
 ";
         assert_eq!(history(&History::new(&records, None, 2, at("02:00:00"))), expected);

@@ -317,7 +317,7 @@ mod tests {
         let expected = "\
 worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
   scope reboot, strategy drain (the scope's own), moment start, unattended
-  dump d, evaluated at 2026-11-30T01:30:57Z (as given by --now)
+  dump d, evaluated at 2026-11-30T01:30:57Z (set by --now)
 
   √ control               no halt
   × longhorn-volumes      LonghornVolumeRebuilding: volume v rebuilds, for 7m12s (01:23:45Z)
@@ -392,8 +392,8 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     fn durations() {
         let rows = [
             ("2026-11-30T01:30:57Z", "0s (01:30:57Z)"),
-            ("2026-11-29T01:30:58Z", "23h59m59s (01:30:58Z)"),
-            ("2026-11-27T20:00:00Z", "2d5h30m57s (2026-11-27T20:00:00Z)"),
+            ("2026-11-29T01:30:58Z", "23h59m (01:30:58Z)"),
+            ("2026-11-27T20:00:00Z", "2d5h (2026-11-27T20:00:00Z)"),
             ("2026-11-30T01:31:00Z", "in the future (2026-11-30T01:31:00Z)"),
         ];
         for (instant, expected) in rows {

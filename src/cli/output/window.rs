@@ -191,7 +191,7 @@ mod tests {
         for part in ["worker1 -> worker2 is broken\\u{1b}[31m", "LonghornRebuilding", "15m", "and 2 more"] {
             assert!(text.contains(part), "{part} in\n{text}");
         }
-        assert!(text.contains("worker2  NO DNS for 4 s (unknown for 6 s), 2 changes"), "{text}");
+        assert!(text.contains("worker2  NO DNS for 4s (unknown for 6s), 2 changes"), "{text}");
         assert!(!text.contains('\u{1b}'));
     }
 
@@ -202,7 +202,7 @@ mod tests {
         let (verdict, message) = ("blocked".into(), "post-check (worker2 booted)".into());
         report.status = Some(MaintenanceReportStatus { verdict, message, ..MaintenanceReportStatus::default() });
         let text = report_text(&report, Style::PLAIN, at("06:00:00"));
-        assert!(text.starts_with("BLOCKED post-check (worker2 booted") && text.contains("--accept WHY"), "{text}");
+        assert!(text.starts_with("BLOCKED post-check (worker2 booted") && text.contains("--accept REASON"), "{text}");
     }
 
     #[test]

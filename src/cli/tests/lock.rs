@@ -37,7 +37,7 @@ async fn releases_a_holder() {
             "Succeeded",
             held,
             Exit::Usage,
-            "worker9 is not in the lock; in it: worker1",
+            "worker9 does not hold the lock; holders: worker1",
             Some(NODE),
         ),
         ("a free lock", None, 1, "Succeeded", held, Exit::Conflict, "the lock is free", None),
@@ -48,7 +48,7 @@ async fn releases_a_holder() {
             "Succeeded",
             &["--holder", "anna", "--yes"],
             Exit::Usage,
-            "the lock is no JSON",
+            "the lock is not valid JSON",
             Some("anna"),
         ),
         (
@@ -64,13 +64,13 @@ async fn releases_a_holder() {
         ("garbage", Some("anna"), 1, "Succeeded", &["--garbage", "--yes"], Exit::Success, "", None),
         ("the wrong format", Some(NODE), 2, "Succeeded", &["--garbage", "--yes"], Exit::Success, "", None),
         (
-            "no garbage",
+            "--garbage on a valid lock",
             Some(DELETED_NODE),
             1,
             "Succeeded",
             &["--garbage", "--yes"],
             Exit::Usage,
-            "the lock is no garbage",
+            "the lock is valid; use --holder instead of --garbage",
             Some(DELETED_NODE),
         ),
         (
@@ -80,7 +80,7 @@ async fn releases_a_holder() {
             "BackingOut",
             &["--holder", "maint:worker2", "--yes"],
             Exit::Conflict,
-            "the run r (BackingOut) needs it",
+            "run r (BackingOut) needs the lock",
             Some(HELD_BY_MAINT),
         ),
         (

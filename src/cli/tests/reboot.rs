@@ -119,7 +119,10 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             None,
             POD,
             Exit::Error,
-            &["you do not have permission to list daemonsets.apps", "granted by maint-operator"],
+            &[
+                "you do not have permission to list daemonsets.apps",
+                "granted by maint-viewer or maint-checker or maint-operator",
+            ],
         ),
         (
             "a server that fails",

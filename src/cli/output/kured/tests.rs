@@ -56,10 +56,10 @@ fn live_line_shows_the_kured_wait_and_its_limit() {
     let follow = Follow::from_start(at("01:00:00"));
     let mut unknown = by_kured("Acting", |_, kured| kured.period_seconds = 0);
     let rows = vec![
-        ("its query", by_kured("Acting", |_, _| {}), "Acting: waiting for kured's query (00:00:15 at most)"),
+        ("its query", by_kured("Acting", |_, _| {}), "Acting: waiting for kured's query (15s at most)"),
         ("a period that is not known yet", unknown.clone(), "Acting: waiting for kured's query"),
-        ("with a sentinel", by_kured("Acting", sentinel), "Acting: waiting for kured's query (00:00:55 at most)"),
-        ("a grant", by_kured("Acting", granted), "Acting: granted, kured reboots at its next check (00:01:15 at most)"),
+        ("with a sentinel", by_kured("Acting", sentinel), "Acting: waiting for kured's query (55s at most)"),
+        ("a grant", by_kured("Acting", granted), "Acting: granted, kured reboots at its next check (1m15s at most)"),
         (
             "a gate",
             by_kured("Acting", blocked),
@@ -75,14 +75,14 @@ fn live_line_shows_the_kured_wait_and_its_limit() {
         ("draining", by_kured("Draining", |_, _| {}), "Draining"),
     ];
     for (row, run, expected) in rows {
-        assert_eq!(follow.live(&run, at("01:20:45")), format!("+00:20:45 {expected}"), "{row}");
+        assert_eq!(follow.live(&run, at("01:20:45")), format!("+20m45s {expected}"), "{row}");
     }
     assert_eq!(
         follow.live(&by_kured("Acting", granted), at("01:22:30")),
-        "+00:22:30 Acting: granted, kured reboots at its next check (00:00:30 overdue)"
+        "+22m30s Acting: granted, kured reboots at its next check (30s overdue)"
     );
     unknown.spec.action = "pod".into();
-    assert_eq!(follow.live(&unknown, at("01:20:45")), "+00:20:45 Acting", "other actions do not wait for kured");
+    assert_eq!(follow.live(&unknown, at("01:20:45")), "+20m45s Acting", "other actions do not wait for kured");
 }
 
 #[test]
@@ -90,14 +90,11 @@ fn each_wait_is_printed_once() {
     let mut follow = Follow::from_start(at("01:00:00"));
     let steps = vec![
         (by_kured("Draining", |_, _| {}), vec![]),
-        (by_kured("Acting", |_, _| {}), vec!["+00:20:45 Acting: waiting for kured's query (00:00:15 at most)"]),
+        (by_kured("Acting", |_, _| {}), vec!["+20m45s Acting: waiting for kured's query (15s at most)"]),
         (by_kured("Acting", |_, _| {}), vec![]),
-        (
-            by_kured("Acting", granted),
-            vec!["+00:20:45 Acting: granted, kured reboots at its next check (00:01:15 at most)"],
-        ),
+        (by_kured("Acting", granted), vec!["+20m45s Acting: granted, kured reboots at its next check (1m15s at most)"]),
         (by_kured("Acting", granted), vec![]),
-        (by_kured("BackingOut", closing(true, false)), vec!["+00:20:45 BackingOut: closing kured's grant"]),
+        (by_kured("BackingOut", closing(true, false)), vec!["+20m45s BackingOut: closing kured's grant"]),
         (by_kured("BackingOut", closing(true, false)), vec![]),
     ];
     for (index, (run, expected)) in steps.into_iter().enumerate() {
@@ -107,12 +104,12 @@ fn each_wait_is_printed_once() {
 
 /// The `kured` section of the run's details, and the section with the operator's next steps.
 fn sections(run: &Maintenance) -> (String, String) {
-    let story = details(run, Style::PLAIN, at("01:22:00"));
+    let shown = details(run, Style::PLAIN, at("01:22:00"));
     let part = |title: &str| {
-        let from = story.split_once(&format!("\n{title}\n")).map_or("", |(_, rest)| rest);
+        let from = shown.split_once(&format!("\n{title}\n")).map_or("", |(_, rest)| rest);
         from.split("\n\n").next().unwrap_or_default().trim_end().to_owned()
     };
-    (part("kured"), part("needs you"))
+    (part("kured"), part("action required"))
 }
 
 #[test]
@@ -127,7 +124,7 @@ fn details_show_query_grant_lock_and_next_step() {
             "  query   2026-11-30T01:20:58Z, response `no: granted to nobody yet`
   period  1m
   grant   since 2026-11-30T01:21:00Z for boot b1, valid until 2026-11-30T01:21:30Z
-  next    granted, kured reboots at its next check (00:00:00 at most)",
+  next    granted, kured reboots at its next check (0s at most)",
         ),
         (
             "committed",
@@ -160,10 +157,13 @@ fn details_show_query_grant_lock_and_next_step() {
         kured,
         "  period  1m
   grant   withdrawn, but kured may still act on it
-  lock    held by maint since 2026-11-30T01:21:40Z, for 00:00:20
+  lock    held by maint since 2026-11-30T01:21:40Z, for 20s
   next    maint releases the lock once kured on worker2 queries again and is refused, its pod is replaced, or the node reboots"
     );
-    assert!(needs.starts_with("  maint lock show  kured's lock stays ours until kured has asked again"), "{needs}");
+    assert!(
+        needs.starts_with("  maint lock show  maint keeps kured's lock until it has denied kured's next query"),
+        "{needs}"
+    );
 }
 
 #[test]

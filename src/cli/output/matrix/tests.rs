@@ -19,7 +19,7 @@ fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, CellVerdict, 
     for server in servers {
         for node in nodes {
             let fault = faults.iter().find(|fault| fault.0 == *server && fault.1 == *node);
-            let (verdict, detail) = fault.map_or((CellVerdict::Green, "whole"), |fault| (fault.2, fault.3));
+            let (verdict, detail) = fault.map_or((CellVerdict::Green, "reachable"), |fault| (fault.2, fault.3));
             cells.push(Cell {
                 server: (*server).to_owned(),
                 node: (*node).to_owned(),
@@ -68,14 +68,14 @@ fn ready() -> Vec<ApiServer> {
 fn healthy_matrix_starts_with_the_verdict() {
     let text = text(&report(ready(), matrix(&THREE, &THREE, &[])), MatrixStyle::default());
     let expected = "\
-WHOLE 9 of 9 paths whole
-3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, fresh connections, context k3s (https://10.0.0.1:6443/)
+HEALTHY 9 of 9 paths reachable
+3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, new connections, context k3s (https://10.0.0.1:6443/)
 
 API server     n1        n2        n3
 n1            (√)        √         √
 n2             √        (√)        √
 n3             √         √        (√)
-√ whole  × broken  ! kubelet unhealthy  ↓ API server does not answer  ? unknown  · not asked  ( ) its own node
+√ reachable  × broken  ! kubelet unhealthy  ↓ API server down  ? unknown  · not checked  ( ) same node
 ";
     assert_eq!(text, expected);
 }
@@ -89,21 +89,21 @@ fn broken_path_is_listed_with_its_response() {
     let report = report(ready(), matrix(&THREE, &THREE, &faults));
     assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Broken, 3));
     let expected = "\
-BROKEN 7 of 9 paths whole, 1 broken, 1 unknown
-3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, fresh connections, context k3s (https://10.0.0.1:6443/)
+BROKEN 1 of 9 paths broken, 1 unknown
+3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, new connections, context k3s (https://10.0.0.1:6443/)
 
 API server     n1        n2        n3
 n1            (ok)       ?       BROKEN
 n2             ok       (ok)       ok
 n3             ok        ok       (ok)
-ok whole, BROKEN, SICK kubelet unhealthy, DOWN API server does not answer, ? unknown, - not asked, () its own node
+ok reachable, BROKEN, ERROR kubelet unhealthy, DOWN API server down, ? unknown, - not checked, () same node
 
 BROKEN n1 -> n3: no tunnel\\u{1b}[2J from this API server [9 ms]
 ? n1 -> n2: forbidden [9 ms]
 
-API server n1 does not reach the kubelet of node n3 by a fresh connection
-  every other pair that could be asked works; making n3's agent connect again (on k3s: restart k3s-agent there, on a server k3s) is what helped in known cases; maint will not do it
-nothing is restarted: maint only reports, a person decides
+API server n1 cannot open a connection to the kubelet on n3
+  all other evaluated paths work; try reconnecting n3's agent (on k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically
+maint only reports problems; nothing was restarted
 next: maint explain KubeletUnreachable
 ";
     assert_eq!(text(&report, MatrixStyle { ascii: true, color: false }), expected);
@@ -119,7 +119,7 @@ fn verdict_is_the_worst_result() {
     let away = Readiness::Unreachable { detail: "refused".to_owned() };
     let not_ready = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
     let rows = [
-        ("healthy", one(Readiness::Ready), healthy(), MatrixVerdict::Healthy, "WHOLE"),
+        ("healthy", one(Readiness::Ready), healthy(), MatrixVerdict::Healthy, "HEALTHY"),
         ("broken", one(Readiness::Ready), cell(Broken), MatrixVerdict::Broken, "explain KubeletUnreachable"),
         ("unhealthy", one(Readiness::Ready), cell(Unhealthy), MatrixVerdict::Broken, "explain KubeletUnhealthy"),
         (
@@ -127,7 +127,7 @@ fn verdict_is_the_worst_result() {
             one(away),
             cell(ServerDown),
             MatrixVerdict::Broken,
-            "× API server n1 (10.0.0.1:6443) does not answer: refused",
+            "× API server n1 (10.0.0.1:6443) does not respond: refused",
         ),
         ("not ready", one(not_ready), healthy(), MatrixVerdict::Broken, "is not ready: etcd"),
         ("unknown cell", one(Readiness::Ready), cell(Unknown), MatrixVerdict::Unknown, "explain KubeletPathUnknown"),
@@ -136,7 +136,7 @@ fn verdict_is_the_worst_result() {
             one(unsure),
             healthy(),
             MatrixVerdict::Unknown,
-            "? API server n1 (10.0.0.1:6443) not known: HTTP 403",
+            "? API server n1 (10.0.0.1:6443) is in an unknown state: HTTP 403",
         ),
         (
             "nothing probed",
@@ -159,15 +159,13 @@ fn verdict_is_the_worst_result() {
 
 #[test]
 fn unreadable_input_is_unknown() {
-    let failed =
-        Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes could not be read".to_owned(), at: at() };
-    let matrix =
-        Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes could not be read".to_owned(), at: at() };
+    let failed = Observation::Failed { kind: FailureKind::Forbidden, detail: "cannot read nodes".to_owned(), at: at() };
+    let matrix = Observation::Failed { kind: FailureKind::Forbidden, detail: "cannot read nodes".to_owned(), at: at() };
     let report = MatrixReport::new(&sweeps(&failed, &matrix), source(), at());
     assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Unknown, 4));
-    assert_eq!(report.problems, ["forbidden: nodes could not be read"], "reported once");
+    assert_eq!(report.problems, ["forbidden: cannot read nodes"], "reported once");
     let text = text(&report, MatrixStyle::default());
-    assert!(text.starts_with("UNKNOWN 0 of 0 paths whole\n"), "{text}");
+    assert!(text.starts_with("UNKNOWN 0 of 0 paths reachable\n"), "{text}");
     let report = MatrixReport::new(&sweeps(&Observation::NotAsked, &Observation::NotAsked), source(), at());
     assert_eq!(report.verdict, MatrixVerdict::Unknown);
 }
@@ -184,7 +182,7 @@ node-0007     ×         √         √
 999 other nodes not shown
 ";
     assert!(text.contains(part), "{text}");
-    assert!(text.starts_with("BROKEN 2999 of 3000 paths whole, 1 broken\n"), "{text}");
+    assert!(text.starts_with("BROKEN 1 of 3000 paths broken\n"), "{text}");
 }
 
 #[test]
@@ -215,7 +213,7 @@ fn every_sweep_counts() {
         assert_eq!((report.verdict, report.shape, report.sweeps), (verdict, shape, 3), "{row}: {report:?}");
         assert_eq!(report.suspects.iter().any(|suspect| suspect.flapping), flapping, "{row}");
         let text = text(&report, MatrixStyle::default());
-        assert!(text.contains(", 3 sweeps, fresh connections, "), "{row}: {text}");
+        assert!(text.contains(", 3 sweeps, new connections, "), "{row}: {text}");
         assert_eq!(
             text.contains("maint explain KubeletUnreachable"),
             verdict == MatrixVerdict::Broken,
@@ -228,7 +226,7 @@ fn every_sweep_counts() {
 fn inconclusive_earlier_sweep_counts() {
     let healthy = || report(ready(), matrix(&THREE, &THREE, &[]));
     let unknown = report(ready(), matrix(&THREE, &THREE, &[("n1", "n3", CellVerdict::Unknown, "throttled")]));
-    let unread = Observation::Failed { kind: FailureKind::Timeout, detail: "no answer".to_owned(), at: at() };
+    let unread = Observation::Failed { kind: FailureKind::Timeout, detail: "no response".to_owned(), at: at() };
     let unread = MatrixReport::new(&sweeps(&known(ready()), &unread), source(), at());
     let mut servers = ready();
     servers[1].readiness = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
@@ -240,9 +238,9 @@ fn inconclusive_earlier_sweep_counts() {
             "unknown",
             vec![EarlierSweep::from(&unknown)],
             MatrixVerdict::Unknown,
-            "unknown: 1 of 9 pairs could not be judged",
+            "unknown: 1 of 9 paths could not be evaluated",
         ),
-        ("not swept", vec![EarlierSweep::from(&unread)], MatrixVerdict::Unknown, "unknown: timeout: no answer"),
+        ("not swept", vec![EarlierSweep::from(&unread)], MatrixVerdict::Unknown, "unknown: timeout: no response"),
         (
             "a server was not ready, and broken wins",
             vec![EarlierSweep::from(&unknown), EarlierSweep::from(&not_ready), EarlierSweep::from(&healthy())],
@@ -272,7 +270,7 @@ fn node_filter_selects_its_row_and_column() {
         let input = Sweeps { only: Some(node), ..sweeps(&servers, &matrix) };
         let report = MatrixReport::new(&input, source(), at());
         assert_eq!((report.verdict, report.cells.len(), report.counts.not_asked), (verdict, 5, 0), "{row}: {report:?}");
-        assert!(text(&report, MatrixStyle::default()).contains(&format!("only pairs of {node}, ")), "{row}");
+        assert!(text(&report, MatrixStyle::default()).contains(&format!("only paths of {node}, ")), "{row}");
     }
 }
 
@@ -289,7 +287,7 @@ fn last_passed_sweep_and_shape_are_reported() {
     let input = Sweeps { last_green: Some(&green), ..sweeps(&servers, &matrix) };
     let report = MatrixReport::new(&input, source(), at());
     let text = text(&report, MatrixStyle::default());
-    assert!(text.contains("\nthe service saw all of it green last at 2026-02-28T23:00:00Z (9/9)\n"), "{text}");
+    assert!(text.contains("\nthe service last found all paths reachable at 2026-02-28T23:00:00Z (9/9)\n"), "{text}");
     let json = serde_json::to_value(&report).expect("JSON");
     assert_eq!((json["shape"].as_str(), json["suspects"][0]["shape"].as_str()), (Some("column"), Some("column")));
     assert_eq!(json["suspects"][0]["pairs"][2], serde_json::json!({"server": "n3", "node": "n3"}));
@@ -318,13 +316,17 @@ fn caveats_are_printed() {
     let outside = |name| ApiServer { node: None, ..server(name, Readiness::Ready) };
     let rows = [
         (vec![server("n1", Readiness::Ready)], Probe::NodeProxy, None),
-        (vec![server("n1", Readiness::Ready)], Probe::PodLog, Some("probe pod-log is weak")),
+        (vec![server("n1", Readiness::Ready)], Probe::PodLog, Some("the pod-log probe is weak")),
         (vec![outside("n1")], Probe::NodeProxy, Some("the control plane has a single address, 10.0.0.1")),
-        (vec![outside("n1"), outside("n2")], Probe::NodeProxy, Some("no address of the control plane is a node's")),
+        (vec![outside("n1"), outside("n2")], Probe::NodeProxy, Some("no control plane address belongs to a node")),
     ];
     for (servers, probe, printed) in rows {
         let text = text(&report(servers, Matrix { probe, ..matrix(&["n1"], &["w1"], &[]) }), MatrixStyle::default());
-        assert_eq!(text.lines().find_map(|line| line.strip_prefix("note: ")?.split(':').next()), printed, "{text}");
+        assert_eq!(
+            text.lines().find_map(|line| line.strip_prefix("note: ")?.split([':', ';']).next()),
+            printed,
+            "{text}"
+        );
     }
 }
 
@@ -336,7 +338,8 @@ fn watch_reports_flapping_with_the_last_verdict() {
     let after = |earlier: &[Matrix]| MatrixReport::new(&Sweeps { earlier, ..sweeps(&servers, &last) }, source(), at());
     for (earlier, flaps) in [(vec![cut.clone()], false), (vec![healthy, cut], true)] {
         let report = after(&[]).with_flapping_of(after(&earlier));
-        let printed = text(&report, MatrixStyle::default()).contains("pairs come and go: n1 to n2");
+        let printed = text(&report, MatrixStyle::default())
+            .contains("flapping paths (API server to node), reachable in the last sweep: n1 to n2");
         assert_eq!((report.verdict, printed), (MatrixVerdict::Healthy, flaps));
     }
 }

@@ -35,17 +35,17 @@ fn lists_the_worst_check_first_with_timing_and_hint() {
         until: Some("2026-11-30T01:07:01Z".parse().expect("a time")),
         ..line("longhorn-volumes", Status::Block, Reason::LonghornVolumeDegraded, "volume v is degraded")
     };
-    let lines = vec![degraded, line("cordons", Status::Pass, Reason::Passed, "none of 3 nodes is cordoned")];
+    let lines = vec![degraded, line("cordons", Status::Pass, Reason::Passed, "0 of 3 nodes cordoned")];
     let waited = WaitSummary { seconds: 12, settle_seconds: 60, clear_seconds: None, settled: false };
     let report = report(Verdict::Blocked, lines, waited);
     let expected = "\
 BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
-  live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (clock of this machine), polled for 12s
+  live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (local clock), polled for 12s
 
   × longhorn-volumes      LonghornVolumeDegraded: volume v is degraded, for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)
                           Node a: status.x is 1, expected 2
                           maint explain LonghornVolumeDegraded
-  √ cordons               none of 3 nodes is cordoned
+  √ cordons               0 of 3 nodes cordoned
 
 maint only reports problems; nothing was restarted, uncordoned or written
 ";
@@ -53,12 +53,12 @@ maint only reports problems; nothing was restarted, uncordoned or written
     let expected = "\
 ## Post-check: BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
 
-live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (clock of this machine), polled for 12s
+live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (local clock), polled for 12s
 
 | | check | result |
 |---|---|---|
 | × | longhorn-volumes | **LonghornVolumeDegraded**: volume v is degraded, for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)<br>`maint explain LonghornVolumeDegraded` |
-| √ | cordons | none of 3 nodes is cordoned |
+| √ | cordons | 0 of 3 nodes cordoned |
 
 maint only reports problems; nothing was restarted, uncordoned or written
 ";

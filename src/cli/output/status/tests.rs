@@ -305,7 +305,9 @@ fn shows_the_holder_of_the_kured_lock() {
         (
             "garbage",
             held("anna"),
-            Some("× kured's lock: STUCK on DaemonSet kube-system/kured: kured cannot read it: no node gets the lock"),
+            Some(
+                "× kured's lock: STUCK on DaemonSet kube-system/kured: kured cannot parse the lock, so no node can take it",
+            ),
         ),
     ];
     let lean = maint_core::facts::Maintenance::item(&json!({
@@ -319,7 +321,7 @@ fn shows_the_holder_of_the_kured_lock() {
     }
     let unread = World { daemon_sets: failed("no"), ..World::healthy() }.report();
     assert_eq!(unread.verdict, StatusVerdict::Unknown);
-    assert_eq!(unread.unread, ["kured's lock: the DaemonSets could not be read: no"]);
+    assert_eq!(unread.unread, ["kured's lock: cannot read DaemonSets: no"]);
 }
 
 #[test]
@@ -411,13 +413,13 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         CheckReport::new(now, now, origin, question, vec![("worker2".to_owned(), vec![finding.clone()])], &[]);
     let mut details = findings::evidence_lines(&finding.evidence, 0, 1);
     details.extend(findings::remedy_lines(&finding.into()).chain(["01:10:00Z".to_owned()]));
-    for text in [
-        status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN),
-        crate::cli::output::details(&run, Style::PLAIN, now),
-        check(&checked, Style::PLAIN),
-        events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note,
+    for (age, text) in [
+        ("for", status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN)),
+        ("since", crate::cli::output::details(&run, Style::PLAIN, now)),
+        ("for", check(&checked, Style::PLAIN)),
+        ("since", events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note),
     ] {
-        let (_, rest) = text.split_once("worker2 is on hold, since ").expect(&text);
+        let (_, rest) = text.split_once(&format!("worker2 is on hold, {age} ")).expect(&text);
         assert!(details.iter().all(|detail| rest.contains(detail)), "{details:?} in {text}");
     }
 }
