@@ -82,6 +82,6 @@ async fn gate(cluster: &Cluster) -> Result<()> {
     let mut findings = report["nodes"][0]["findings"].as_array().into_iter().flatten();
     let finding =
         findings.find(|finding| finding["id"] == "kubelet-reachability").context("the gate was not evaluated")?;
-    ensure!(finding["status"] == "pass" && finding.to_string().contains("all 3000 paths"), "{finding}");
+    ensure!(finding["status"] == "pass" && finding.to_string().contains("3000 paths from 3 API servers"), "{finding}");
     Ok(())
 }

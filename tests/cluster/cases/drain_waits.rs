@@ -31,7 +31,7 @@ async fn operator_moves_the_primary(cluster: Arc<Cluster>) -> Result<()> {
     let drain = Drain::start(&cluster, &[], "").await?;
     let (may, waits) = oneshot::channel();
     let operator = database.operator(waits);
-    let fragments = ["is blocked by budget case-drain/db-primary", "CloudNativePG lifts it by itself"];
+    let fragments = ["is blocked by budget case-drain/db-primary", "CloudNativePG relaxes it automatically"];
     drain.wait_only_left("db-1", &fragments).await?;
     may.send(()).ok().context("the operator is gone")?;
     operator.await??;
@@ -54,7 +54,7 @@ async fn held_pod(cluster: &Arc<Cluster>, run: &[(&str, u64)]) -> Result<Drain> 
     lone_pod(&client, "held", &json!({ "finalizers": ["test/hold"] })).await?;
     ready(&client, "held").await?;
     let drain = Drain::start(cluster, run, "").await?;
-    drain.wait_only_left("held", &["is ending", "it has the finalizers test/hold"]).await?;
+    drain.wait_only_left("held", &["is ending", "waiting for finalizers (test/hold)"]).await?;
     Ok(drain)
 }
 
@@ -73,7 +73,7 @@ async fn finalizer_is_removed(cluster: Arc<Cluster>) -> Result<()> {
 /// A pod is reported as stuck one minute after its grace period.
 async fn finalizer_is_reported_as_stuck(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 150)]).await?;
-    drain.wait_only_left("held", &["is stuck: it should have ended by", "it has the finalizers test/hold"]).await?;
+    drain.wait_only_left("held", &["is stuck terminating, due", "waiting for finalizers (test/hold)"]).await?;
     drain.client.merge(&format!("{PODS}/held"), &json!({ "metadata": { "finalizers": null } })).await?;
     drain.ensure_drained().await
 }
@@ -81,7 +81,7 @@ async fn finalizer_is_reported_as_stuck(cluster: Arc<Cluster>) -> Result<()> {
 /// The finalizer is never removed. maint does not force the deletion and rolls back.
 async fn finalizer_stays(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 15)]).await?;
-    drain.ensure_deadline_failure(&["case-drain/held is ending", "it has the finalizers test/hold"]).await?;
+    drain.ensure_deadline_failure(&["case-drain/held is ending", "waiting for finalizers (test/hold)"]).await?;
     let evictions = drain.evictions("held")?;
     ensure!(
         evictions.len() == 1 && accepted(&evictions[0]),
@@ -113,7 +113,7 @@ async fn job_finishes(cluster: Arc<Cluster>) -> Result<()> {
     .await?;
     let uid = ready(&client, &name).await?;
     let drain = Drain::start(&cluster, &[], BUILDS).await?;
-    drain.wait_only_left(&name, &["is left to finish by itself"]).await?;
+    drain.wait_only_left(&name, &["is left to run to completion"]).await?;
     let gone: Vec<_> = drain.evictions_except(&name)?.into_iter().filter(accepted).map(|entry| entry.name).collect();
     ensure!(others.iter().all(|other| gone.contains(other)), "expected evictions of {others:?}, found {gone:?}");
     client

@@ -139,7 +139,7 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     .await?;
     println!("\nfigure kured.cluster_night {:.1} s", start.elapsed().as_secs_f64());
     partners.kureds.set_reboot_required(NODES[0], true)?;
-    partners.wait_logged(NODES[0], "waits: window WindowFull", 1).await?;
+    partners.wait_logged(NODES[0], "is waiting: window WindowFull", 1).await?;
     // Shorten the window, since there is nothing more to observe.
     let ends = minute(1)?;
     let minutes = ends.duration_since(begins).as_mins();

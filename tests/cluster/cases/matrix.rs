@@ -108,7 +108,9 @@ async fn each_path(cluster: Arc<Cluster>) -> Result<()> {
         let (mut symbols, place) = (ALL_REACHABLE.to_string(), (i - 1) * (NODES + 1) + j - 1);
         symbols.replace_range(place..=place, "x");
         let text = match i == j {
-            true => format!("both are on one node, where k3s uses no tunnel, so the kubelet of {node}"),
+            true => {
+                format!("both are on the same node, where k3s uses no tunnel, so try restarting the kubelet on {node}")
+            }
             false => format!("API server {server} has no session to {node}'s agent"),
         };
         for how in [Tunnel::Cut, Tunnel::CutKeepingLive] {
@@ -137,9 +139,9 @@ async fn shapes(cluster: Arc<Cluster>) -> Result<()> {
         paths().try_for_each(|(i, j)| cluster.cut(i, &node_name(j), state(i, j)))
     };
     cut(|i, j| i == 2 && j != 2)?;
-    sweep(&cluster, &[], 3).await?.ensure_matches("... x.x ...", "row", "worker2 came late")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches("... x.x ...", "row", "worker2 probably started late")?;
     cut(|i, j| i != j)?;
-    sweep(&cluster, &[], 3).await?.ensure_matches(".xx x.x xx.", "everything", "not one node")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches(".xx x.x xx.", "everything", "no single node is at fault")?;
     cut(|_, _| false)?;
     cluster.set_kubelet_healthy("worker3", false)?;
     sweep(&cluster, &[], 3).await?.ensure_matches("..u ..u ..u", "unhealthy", "syncloop failing")?;
@@ -148,7 +150,7 @@ async fn shapes(cluster: Arc<Cluster>) -> Result<()> {
     sweep(&cluster, &[], 3).await?.ensure_matches(
         "..x ..x ..x",
         "column",
-        "no API server reaches the kubelet of node worker3",
+        "no API server can open a connection to the kubelet on worker3",
     )?;
     cluster.reconnect("worker3").await
 }
@@ -158,7 +160,7 @@ async fn unusual_responses(cluster: Arc<Cluster>) -> Result<()> {
     sweep(&cluster, &no_permissions, 4).await?.ensure_matches(
         "??? ??? ???",
         "unknown",
-        "needs the right to `get` `nodes/proxy`",
+        "needs permission to `get` `nodes/proxy`",
     )?;
     // Use a kubelet's port as an API server. Its certificate comes from another CA.
     let config = cluster.folder().join("stranger.toml");
@@ -169,7 +171,7 @@ async fn unusual_responses(cluster: Arc<Cluster>) -> Result<()> {
         "certificate",
     )?;
     cluster.cut(1, "worker3", Tunnel::Misrouted)?;
-    sweep(&cluster, &[], 3).await?.ensure_matches("..x ... ...", "pair", "another kubelet answered")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches("..x ... ...", "pair", "another kubelet responded")?;
     cluster.cut(1, "worker3", Tunnel::Slow)?;
     let report = sweep(&cluster, &[], 0).await?;
     ensure!(report.slower_than(SLOW) == [2], "{}", report.0);
@@ -184,12 +186,12 @@ async fn hang(cluster: Arc<Cluster>) -> Result<()> {
     cluster.cut(3, "worker1", Tunnel::Hang)?;
     let mut watch = Watch::start(&cluster, command(&cluster, &[])?).await?;
     let report = watch.next().await?;
-    report.ensure_matches("... ... x..", "pair", "no answer within 12 s")?;
+    report.ensure_matches("... ... x..", "pair", "no response within 12s")?;
     ensure!(report.slower_than(SOON) == [6], "{}", report.0);
     // During the hang, the watch still sees another path of the same API server break and recover.
     for (how, symbols, shape, text) in [
         (Tunnel::CutKeepingLive, "... ... xx.", "row", "no tunnel"),
-        (Tunnel::Pass, "... ... x..", "several", "pairs come and go: worker3 to worker2"),
+        (Tunnel::Pass, "... ... x..", "several", "reachable in the last sweep: worker3 to worker2"),
     ] {
         cluster.cut(3, "worker2", how)?;
         tokio::time::timeout(SOON, watch.next())
@@ -216,7 +218,7 @@ async fn server_down(cluster: Arc<Cluster>) -> Result<()> {
         sweep(&cluster, &[], 3).await?.ensure_matches(
             "... ... ddd",
             "server-down",
-            "API server worker3 does not answer",
+            "API server worker3 does not respond",
         )?;
         sweep(&cluster, &["--node", "worker1"], 3).await?;
         cluster.start_apiserver(3)?;

@@ -111,7 +111,7 @@ async fn verdicts(cluster: Arc<Cluster>) -> Result<()> {
     client.delete(&format!("{PODS}?fieldSelector=spec.nodeName%3Dworker3"), None).await?;
     cluster.stop_apiserver(3, Stop::Kill).await?;
     let report = watch.next().await?;
-    for text in ["no pod of namespace maint-probe runs on worker3", "probe pod-log is weak"] {
+    for text in ["no pod in namespace maint-probe is running on worker3", "the pod-log probe is weak"] {
         report.ensure_matches("..? x.? ddd", "several", text)?;
     }
     println!("figure matrix.pod_log.cut_seen {:.1} s", start.elapsed().as_secs_f64());

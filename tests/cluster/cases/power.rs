@@ -33,7 +33,7 @@ async fn first_install(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
     deploy::install(cluster).await?;
     let mut maint = Maint::from_manifests_with(cluster, &format!("monitor = {{ {monitor} }}")).await?;
     maint.start(REPLICAS[0], 1)?;
-    report(cluster, "no node was proven yet", "clear").await?;
+    report(cluster, "no node has been verified yet", "clear").await?;
     wait_all_verified(cluster).await?;
     Ok(maint)
 }
@@ -99,7 +99,7 @@ async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
     let name = report(&cluster, "worker1 -> worker2", "blocked").await?;
     wait_metrics(&["maint_matrix_broken 1", &format!("{cell} 0")]).await?;
     let (status, text) = (maint.cli(1, &["status"], 3).await?, maint.cli(1, &["report", "sweep"], 3).await?);
-    ensure!(status.contains(&format!("NOT WHOLE: maint report {name}")) && text.contains(SENTENCE), "{status}{text}");
+    ensure!(status.contains(&format!("UNHEALTHY: maint report {name}")) && text.contains(SENTENCE), "{status}{text}");
     println!("\n{status}\n{text}");
     cluster.restore_tunnel(1, "worker2")?;
     report(&cluster, "worker1 -> worker2", "clear").await?;
@@ -173,7 +173,7 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(text.contains("BLOCKED by control (PostCheckRed)"), "{text}");
     maint.cli(1, &["report", &name, "--accept", "k3s is restarted next", "--as", "a case"], 0).await?;
     let text = maint.cli(1, &["check", "worker3"], 3).await?;
-    ensure!(!text.contains("BLOCKED by control") && text.contains("which a case accepted"), "{text}");
+    ensure!(!text.contains("BLOCKED by control") && text.contains("(accepted by a case)"), "{text}");
 
     // The cluster is briefly healthy between two faults, and the service must not see that.
     maint.stop(REPLICAS[0]);
@@ -222,7 +222,7 @@ async fn inject_each_fault(cluster: &Cluster) -> Result<()> {
     cluster.thaw_apiserver(3);
 
     cluster.voters.set(3, Voter::Learner);
-    wait_first_blocker(cluster, "control-plane", "worker3 is no voter").await?;
+    wait_first_blocker(cluster, "control-plane", "worker3 is not a voter").await?;
     cluster.voters.set(3, Voter::Member);
 
     let cordon = |on: bool| json!({ "spec": { "unschedulable": on } });
@@ -231,7 +231,7 @@ async fn inject_each_fault(cluster: &Cluster) -> Result<()> {
     client.merge("/api/v1/nodes/worker3", &cordon(false)).await?;
 
     cluster.set_volume("pvc-home", Volume::Waiting(3)).await?;
-    wait_first_blocker(cluster, "longhorn-volumes", "it waits until").await?;
+    wait_first_blocker(cluster, "longhorn-volumes", "waiting until").await?;
     cluster.set_volume("pvc-home", Volume::Healthy).await?;
 
     cluster.namespace("power").await?;

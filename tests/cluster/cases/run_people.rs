@@ -62,7 +62,9 @@ async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     maint.cli(1, &["done", "manual-1", "--as", "a case"], 0).await?;
     let record = maint.wait_phase("manual-1", "Succeeded", RUN).await?;
     let warned = record["status"]["warnings"].as_array().is_some_and(|all| {
-        all.iter().any(|warning| warning.as_str().is_some_and(|text| text.contains("that cordon stays")))
+        all.iter().any(|warning| {
+            warning.as_str().is_some_and(|text| text.contains("was cordoned before the run and stays cordoned"))
+        })
     });
     ensure!(warned, "no warning that the cordon stays: {}", describe_run(&record));
     let node = node(&cluster).await?;

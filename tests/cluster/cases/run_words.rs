@@ -66,7 +66,7 @@ async fn resume_held(cluster: Arc<Cluster>) -> Result<()> {
     let held = cluster.audit_mark();
     maint.cli(1, &["resume", &name, "--as", "a case"], 0).await?;
     let record = maint.wait_phase(&name, "Verifying", wait::SHORT).await?;
-    ensure!(describe_run(&record).contains("resumed it: proven anew"), "{}", describe_run(&record));
+    ensure!(describe_run(&record).contains("resumed the run: verifying again"), "{}", describe_run(&record));
     maint.wait_phase(&name, "Held", RUN).await?;
     ensure_only_own_writes(&maint.log_since(&held)?)?;
     maint.cli(1, &["resume", &name, "--as", "a case"], 0).await?;
@@ -113,7 +113,7 @@ async fn halt_draining(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(node["spec"]["unschedulable"] == true, "rolled back while halted");
     maint.cli(1, &["unhalt"], 0).await?;
     let record = maint.wait_phase("halted-1", "Succeeded", RUN).await?;
-    ensure!(describe_run(&record).contains("goes on after a halt of"), "{}", describe_run(&record));
+    ensure!(describe_run(&record).contains("resumed after a halt of"), "{}", describe_run(&record));
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, "halted-1").await?;
     let log = cluster.audit_since(&mark)?;

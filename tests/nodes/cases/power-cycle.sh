@@ -2,7 +2,7 @@
 power_off "${NODES[@]}"
 power_on "${NODES[@]}"
 
-expect 0 "all 9 paths" maint post-check
+expect 0 " 9 paths from 3 API servers to the kubelets reachable" maint post-check
 
 is_verified() {
   assert_equal "$(kubectl get node "$1" -o json | jq -r '.metadata.annotations["maint.dev/proven"] | fromjson.bootID')" "$(boot_id "$1")"

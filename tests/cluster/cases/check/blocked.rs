@@ -89,7 +89,7 @@ const ROWS: &[Row] = &[
             "longhorn-volumes",
             "LonghornLastReplicaOnTarget",
             "Volume longhorn-system/pvc-media",
-            "healthy copies outside worker2",
+            "healthy replicas outside worker2",
             "0",
         )],
     },
@@ -179,7 +179,7 @@ const ROWS: &[Row] = &[
             "KubeletUnreachable",
             "Node worker1",
             THROUGH_3,
-            "broken: no answer within 12 s, while the API server itself is ready",
+            "broken: no response within 12s, although the API server is ready",
         )],
     },
     Row {

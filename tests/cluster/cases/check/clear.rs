@@ -57,14 +57,11 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
         ensure!(output.text.contains(&format!(" {gate} ")), "the text output lacks {gate}:\n{}", output.text);
     }
     for (gate, part) in [
-        ("coredns-hpa", "HorizontalPodAutoscaler kube-system/coredns scales"),
-        ("longhorn-volumes", "all 3 Longhorn volumes are whole (2 attached)"),
-        ("longhorn-system", "all 3 Longhorn nodes are Ready, with what a drain of worker2 needs of them"),
-        (
-            "control-plane",
-            "API servers worker1, worker2, worker3 judged; 2 of 3 etcd voters are healthy without worker2",
-        ),
-        ("kubelet-reachability", "all 9 paths from 3 API servers to the kubelets are whole"),
+        ("coredns-hpa", "HorizontalPodAutoscaler kube-system/coredns is active"),
+        ("longhorn-volumes", "3 Longhorn volumes healthy (2 attached)"),
+        ("longhorn-system", "3 Longhorn nodes Ready; Longhorn will allow the drain of worker2"),
+        ("control-plane", "checked API servers worker1, worker2, worker3; 2 of 3 etcd voters healthy without worker2"),
+        ("kubelet-reachability", "9 paths from 3 API servers to the kubelets reachable"),
     ] {
         let message = output.finding(gate)?["message"].as_str().unwrap_or("");
         ensure!(message.contains(part) && output.text.contains(part), "{gate} says {message}");

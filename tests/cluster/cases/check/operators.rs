@@ -219,14 +219,13 @@ async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Re
     ensure!(live.finding("longhorn-volumes")?["outlook"]["waitEnds"].is_string(), "no end of the wait:\n{}", live.text);
     let saved = dump::check_guide_dump(cluster, &cluster.kubeconfig_path(), arguments).await?;
     dump::compare(&live.report, &saved.report)?;
-    for _ in OPERATORS {}
     Ok(())
 }
 
 /// Checks that the gate does not pass, names the source, and reports that the problem does not resolve by itself.
 fn forbidden(output: &CheckOutput, operator: &Operator) -> Result<()> {
     let finding = output.finding(operator.expected.gate)?;
-    let shown = json!({ "object": operator.spec()?.id, "field": "read", "value": "forbidden", "wanted": "an answer" });
+    let shown = json!({ "object": operator.spec()?.id, "field": "read", "value": "forbidden", "wanted": "a response" });
     // Flux has two groups, and the unhealthy object in the other one still blocks.
     let status = if operator.expected.gate == "gitops" { "block" } else { "unknown" };
     let named = finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown));

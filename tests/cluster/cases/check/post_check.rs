@@ -41,7 +41,7 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     let report: Value = serde_json::from_str(&run.stdout)?;
     ensure!(run.exit == 0 && report["verdict"] == "clear" && run.stderr.is_empty(), "{run:?}");
     let paths = line(&report, "kubelet-reachability")?["message"].as_str().unwrap_or_default().to_owned();
-    ensure!(paths.contains("all 9 paths from 3 API servers to the kubelets are whole"), "{paths}");
+    ensure!(paths.contains("9 paths from 3 API servers to the kubelets reachable"), "{paths}");
     let boots = line(&report, "boots")?["evidence"].as_array().map_or(0, Vec::len);
     ensure!(boots == NODES, "{boots} boots: {report}");
     let log = cluster.audit_since(&mark)?.by("maint/");
@@ -58,7 +58,7 @@ async fn cut_tunnel(cluster: Arc<Cluster>) -> Result<()> {
         result?;
     }
     let run = run_maint(&cluster, &["matrix", "--sweeps", "3", "--every", "1s"]).await?;
-    ensure!(run.exit == 0 && run.stdout.contains(", 3 sweeps, fresh connections, "), "healed: {run:?}");
+    ensure!(run.exit == 0 && run.stdout.contains(", 3 sweeps, new connections, "), "healed: {run:?}");
     Ok(())
 }
 
@@ -67,8 +67,8 @@ async fn expect_broken_path(cluster: &Cluster, number: usize, node: &str) -> Res
     let run = run_maint(cluster, &["post-check", "--timeout", "0s"]).await?;
     ensure!(run.exit == 3, "{run:?}");
     ensure!(run.stdout.starts_with("BLOCKED by kubelet-reachability (KubeletUnreachable)"), "{}", run.stdout);
-    ensure!(run.stdout.contains(&sentence) && run.stdout.contains("every other pair works"), "{}", run.stdout);
-    ensure!(run.stdout.contains("maint will not do it"), "{}", run.stdout);
+    ensure!(run.stdout.contains(&sentence) && run.stdout.contains("all other paths work"), "{}", run.stdout);
+    ensure!(run.stdout.contains("maint does not fix this automatically"), "{}", run.stdout);
     let run = run_maint(cluster, &["matrix", "--sweeps", "2", "--every", "1s", "-o", "json"]).await?;
     let report: Value = serde_json::from_str(&run.stdout)?;
     let pair = &report["suspects"][0]["pairs"];
@@ -78,7 +78,7 @@ async fn expect_broken_path(cluster: &Cluster, number: usize, node: &str) -> Res
     let other =
         (1..=NODES).map(|i| format!("worker{i}")).find(|name| *name != format!("worker{number}") && name != node);
     let run = run_maint(cluster, &["matrix", "--node", &other.context("a third node")?]).await?;
-    ensure!(run.exit == 0 && run.stdout.starts_with("WHOLE 5 of 5"), "{run:?}");
+    ensure!(run.exit == 0 && run.stdout.starts_with("HEALTHY 5 of 5"), "{run:?}");
     Ok(())
 }
 

@@ -191,12 +191,12 @@ fn expect_unread(output: &CheckOutput, row: &Row, value: &str) -> Result<()> {
         let finding = output.finding(gate)?;
         // The expected API servers are themselves derived from lists.
         let reported = [row.source, "api-servers", "matrix", "static-pods"].iter().any(|source| {
-            let shown = json!({ "object": source, "field": "read", "value": value, "wanted": "an answer" });
+            let shown = json!({ "object": source, "field": "read", "value": value, "wanted": "a response" });
             finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown))
         });
         ensure!(finding["reason"] == "ObservationFailed" && reported, "{gate}: {finding}");
     }
-    let reported = format!("ObservationFailed: {} could not be read ({value}): ", row.source);
+    let reported = format!("ObservationFailed: cannot read {} ({value}): ", row.source);
     ensure!(output.text.contains(&reported), "the text output lacks `{reported}`:\n{}", output.text);
     Ok(())
 }

@@ -22,7 +22,7 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
             &admin,
             &["check", "workr2"],
             2,
-            &["error: unknown node `workr2`, did you mean `worker2`?; known: worker1, worker2, worker3\n"],
+            &["error: unknown node `workr2`, did you mean `worker2`? Known: worker1, worker2, worker3\n"],
         ),
         (
             "unknown context",
@@ -36,14 +36,14 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
             &admin,
             &["check", "worker2", "--context", "server-3"],
             1,
-            &["https://10.77.0.3:6443/ does not answer", "refused", "\n  hint: "],
+            &["cannot reach the API server https://10.77.0.3:6443/", "refused", "\n  hint: "],
         ),
         (
             "the same for the matrix",
             &admin,
             &["matrix", "--context", "server-3"],
             1,
-            &["https://10.77.0.3:6443/ does not answer", "\n  hint: "],
+            &["cannot reach the API server https://10.77.0.3:6443/", "\n  hint: "],
         ),
         ("no permissions, all nodes", &unprivileged, &["check"], 4, &["error: cannot list nodes (forbidden): "]),
     ];

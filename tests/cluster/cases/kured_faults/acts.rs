@@ -116,9 +116,9 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
     let hourly = [("--period=3s", "--period=1h")];
     let mut partners = Partners::install_with(&cluster, maint, &hourly, &["--period=5s"]).await?;
     let name = start_partners(&mut partners, Route::Forward).await?;
-    partners.wait_logged(NODE, "waits: kured KuredPeriodTooLong", 1).await?;
+    partners.wait_logged(NODE, "is waiting: kured KuredPeriodTooLong", 1).await?;
     let output = partners.maint.cli(1, &["check", NODE], 3).await?;
-    ensure!(output.contains("KuredPeriodTooLong") && output.contains("asks every 1h only"), "{output}");
+    ensure!(output.contains("KuredPeriodTooLong") && output.contains("queries only every 1h"), "{output}");
     ensure!(partners.log()?.cordons(NODE).is_empty(), "cordoned");
     for replica in REPLICAS {
         partners.maint.stop(replica);
@@ -130,10 +130,10 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
     let says = |text: &'static str| {
         move |record: &Value| record["status"]["message"].as_str().is_some_and(|message| message.contains(text))
     };
-    let waits = says("waits for kured's question; it looks every 3600 s");
+    let waits = says("waiting for kured's query; kured queries every 1h");
     partners.maint.wait_run(&name, "the wait", RUN, waits).await?;
     partners.service.set(NODE, Route::WithholdGo)?;
-    let granted = says("granted: kured acts at its next look, at most 3600 s away");
+    let granted = says("granted: kured reboots the node at its next check, within 1h");
     partners.maint.wait_run(&name, "the grant", RUN, granted).await?;
     partners.wait_withheld(NODE, &name).await?;
     partners.service.set(NODE, Route::Forward)?;
@@ -148,7 +148,7 @@ pub async fn gone(cluster: Arc<Cluster>) -> Result<()> {
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
     partners.kureds.set_suspended(NODE, true)?;
     let record = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
-    ensure!(describe_run(&record).contains("kured did not ask within 30 s"), "{}", describe_run(&record));
+    ensure!(describe_run(&record).contains("kured did not query maint within 30s"), "{}", describe_run(&record));
     ensure!(cordon_changes(&partners.log()?, NODE) == (1, 1), "{:?}", cordon_changes(&partners.log()?, NODE));
     let client = cluster.any_client().await?;
     let pods = client.list(&format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=name%3Dkured")).await?;

@@ -81,7 +81,7 @@ pub async fn hangs(cluster: Arc<Cluster>) -> Result<()> {
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
     partners.service.set(NODE, Route::Hang)?;
     let record = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
-    ensure!(describe_run(&record).contains("kured did not ask within 30 s"), "{}", describe_run(&record));
+    ensure!(describe_run(&record).contains("kured did not query maint within 30s"), "{}", describe_run(&record));
     let log = partners.log()?;
     ensure!(acquired(&log, NODE).is_empty(), "kured took its lock");
     ensure!(cordon_changes(&log, NODE) == (1, 1), "{:?}", cordon_changes(&log, NODE));
@@ -104,7 +104,7 @@ pub async fn stranger(cluster: Arc<Cluster>) -> Result<()> {
             query_for(replica, "worker3").await.map(Some)
         })
         .await?;
-        ensure!(body.contains("nothing is planned for it yet"), "{body}");
+        ensure!(body.contains("no run is planned yet"), "{body}");
     }
     // Once kured's later query has created a Maintenance, the earlier query would have created one too.
     partners.kureds.set_reboot_required(NODE, true)?;
