@@ -1,4 +1,4 @@
-# Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
+# Generated from src/core/api/rbac by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # pods that act on a node; whoever may create pods here is root on every node
+  # action pods; permission to create pods here is equivalent to root on every node
   - apiGroups: [""]
     resources: [pods]
     verbs: [create, delete]

@@ -40,110 +40,112 @@ spec:
         description: Auto-generated derived type for MaintenanceSpec via `CustomResource`
         properties:
           spec:
-            description: "What somebody wants: one maintenance of one node."
+            description: A request for one maintenance of one node.
             properties:
               action:
-                description: "Who makes the node go down: `kured`, `pod` or `external`."
+                description: "What performs the reboot: `kured`, `pod` or `external`."
                 type: string
               actionDone:
-                description: The external action is over.
+                description: Set when the external action has finished.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
                 - by
                 type: object
               approved:
-                description: A person's word, see [`Word`]; the same holds for the four below.
+                description: Records that a user approved the maintenance.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
                 - by
                 type: object
               bootID:
-                description: "The boot that a wish is about: it ends when the node has another one."
+                description: >-
+                  The boot ID that the reboot request applies to. The request ends when the
+                  node's boot ID changes.
                 nullable: true
                 type: string
               cancel:
-                description: Call it off.
+                description: Cancels the maintenance.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
                 - by
                 type: object
               claimed:
-                description: A program took the command; it runs at most once.
+                description: Set by the client that runs the command, so that the command runs at most once.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
@@ -151,24 +153,26 @@ spec:
                 type: object
               commandWaits:
                 default: false
-                description: "With action `external`: a program waits to claim the command; otherwise a person acts and says `done`."
+                description: |-
+                  With action `external`: true if a client is waiting to claim and run the command. Otherwise a user performs the
+                  action and runs `maint done`.
                 type: boolean
               nodeName:
-                description: The node.
+                description: Name of the node.
                 type: string
               overrides:
-                description: Gates that a person waives.
+                description: Gates that a user has overridden.
                 items:
-                  description: A gate that a person waives, and why.
+                  description: A gate that a user has overridden.
                   properties:
                     by:
-                      description: Who.
+                      description: The user who set the override.
                       type: string
                     gate:
-                      description: Id of the gate.
+                      description: ID of the gate.
                       type: string
                     reason:
-                      description: Why.
+                      description: The reason for the override.
                       type: string
                   required:
                   - by
@@ -178,57 +182,61 @@ spec:
                 type: array
               reason:
                 default: ""
-                description: Why, in the words of who asked.
+                description: The reason given by the requester.
                 type: string
               requestedBy:
                 default: ""
-                description: Who asked, as far as known.
+                description: Who requested the maintenance, if known.
                 type: string
               resume:
-                description: Verify again now, go on when green, or (`accept`) as if green.
+                description: >-
+                  Verifies the node again and continues if it passes. With `accept`, continues
+                  without verification.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
                 - by
                 type: object
               scope:
-                description: "Why: a scope of the configuration."
+                description: "The kind of maintenance: a built-in or configured scope, such as `reboot`."
                 type: string
               startTimeoutSeconds:
-                description: Seconds in which it must start; a manual record ends Cancelled after them.
+                description: >-
+                  Seconds within which the run must start. After that, a manual Maintenance ends
+                  as Cancelled.
                 format: int64
                 nullable: true
                 type: integer
               strategy:
-                description: A stronger strategy than the scope's, if a person chose one.
+                description: Replaces the scope's strategy with a stronger one.
                 nullable: true
                 type: string
               supersededBy:
-                description: >-
-                  Name of a newer record for the node that takes this one's place; a pending
-                  record then ends Cancelled.
+                description: |-
+                  Name of a newer Maintenance for the same node that replaces this one. A pending Maintenance then ends as
+                  Cancelled.
                 nullable: true
                 type: string
               trigger:
-                description: "`manual` or `unattended`."
+                description: "How the maintenance was requested: `manual` or `unattended`."
                 type: string
             required:
             - action
@@ -237,47 +245,49 @@ spec:
             - trigger
             type: object
             x-kubernetes-validations:
-            - message: action is none of ours
+            - message: "spec.action must be one of: kured, pod, external"
               rule: self.action in ['kured', 'pod', 'external']
-            - message: trigger is none of ours
+            - message: "spec.trigger must be one of: manual, unattended"
               rule: self.trigger in ['manual', 'unattended']
-            - message: strategy is none of ours
+            - message: "spec.strategy must be one of: cordon-only, drain"
               rule: "!has(self.strategy) || self.strategy in ['cordon-only', 'drain']"
-            - message: nodeName cannot change
+            - message: spec.nodeName is immutable
               rule: self.nodeName == oldSelf.nodeName
-            - message: scope cannot change
+            - message: spec.scope is immutable
               rule: self.scope == oldSelf.scope
-            - message: action cannot change
+            - message: spec.action is immutable
               rule: self.action == oldSelf.action
-            - message: trigger cannot change
+            - message: spec.trigger is immutable
               rule: self.trigger == oldSelf.trigger
-            - message: strategy cannot change
+            - message: spec.strategy is immutable
               rule: >-
                 has(self.strategy) == has(oldSelf.strategy) && (!has(self.strategy) ||
                 self.strategy == oldSelf.strategy)
-            - message: startTimeoutSeconds cannot change
+            - message: spec.startTimeoutSeconds is immutable
               rule: >-
                 has(self.startTimeoutSeconds) == has(oldSelf.startTimeoutSeconds) &&
                 (!has(self.startTimeoutSeconds) || self.startTimeoutSeconds == oldSelf.startTimeoutSeconds)
-            - message: bootID cannot change
+            - message: spec.bootID is immutable
               rule: >-
                 has(self.bootID) == has(oldSelf.bootID) && (!has(self.bootID) || self.bootID ==
                 oldSelf.bootID)
-            - message: claimed can be said once
+            - message: spec.claimed can be set only once
               rule: "!has(oldSelf.claimed) || (has(self.claimed) && self.claimed == oldSelf.claimed)"
-            - message: actionDone can be said once
+            - message: spec.actionDone can be set only once
               rule: "!has(oldSelf.actionDone) || (has(self.actionDone) && self.actionDone == oldSelf.actionDone)"
-            - message: supersededBy can be said once
+            - message: spec.supersededBy can be set only once
               rule: "!has(oldSelf.supersededBy) || (has(self.supersededBy) && self.supersededBy == oldSelf.supersededBy)"
           status:
-            description: What has been done and is known of a run. Written by the leader only.
+            description: The observed state of a run. Only the leader writes it.
             nullable: true
             properties:
               acceptedBy:
-                description: Who accepted the present boot unproven (`resume --accept`), if somebody did.
+                description: >-
+                  The user who accepted the current boot without verification (`resume
+                  --accept`), if any.
                 type: string
               actionFailure:
-                description: How the action, or the check before it, ended if it did not succeed.
+                description: Details of a failed action or preflight check.
                 nullable: true
                 properties:
                   exitCode:
@@ -298,26 +308,30 @@ spec:
                     type: string
                 type: object
               baseline:
-                description: Findings that were not fine at the start, for "no worse than before".
+                description: >-
+                  Problems that existed when the run started. Later findings are compared against
+                  them.
                 items:
-                  description: A finding, kept.
+                  description: The stored result of a gate.
                   properties:
                     evidence:
-                      description: What it was seen on, for "no worse than before"; cut.
+                      description: >-
+                        Supporting evidence, used for comparison with the baseline. The list can be
+                        truncated.
                       items:
-                        description: One object's field that led to a finding, kept.
+                        description: A field of an object that supports a finding.
                         properties:
                           field:
-                            description: The field.
+                            description: Path of the field.
                             type: string
                           object:
-                            description: "`Kind namespace/name`."
+                            description: The object, as `Kind namespace/name`.
                             type: string
                           value:
-                            description: What was seen.
+                            description: The observed value.
                             type: string
                           wanted:
-                            description: What would have passed.
+                            description: The expected value.
                             type: string
                         required:
                         - field
@@ -327,28 +341,28 @@ spec:
                         type: object
                       type: array
                     evidenceLeftOut:
-                      description: How many pieces of evidence were cut.
+                      description: The number of evidence entries omitted.
                       format: int64
                       nullable: true
                       type: integer
                     gate:
-                      description: Gate id.
+                      description: ID of the gate.
                       type: string
                     message:
-                      description: Sentence.
+                      description: A human-readable description.
                       type: string
                     outlook:
-                      description: What would end it.
+                      description: How to resolve the problem.
                       nullable: true
                       properties:
                         heals:
-                          description: "Whether that comes without a person: yes, perhaps or no."
+                          description: "Whether the problem resolves without user action: `yes`, `perhaps` or `no`."
                           type: string
                         needs:
-                          description: What would unblock it.
+                          description: What is needed to resolve the problem.
                           type: string
                         waitEnds:
-                          description: When the wait ends that it depends on. RFC 3339 UTC.
+                          description: When the relevant wait ends, RFC 3339 UTC.
                           nullable: true
                           type: string
                       required:
@@ -356,14 +370,14 @@ spec:
                       - needs
                       type: object
                     reason:
-                      description: Reason.
+                      description: The PascalCase reason.
                       type: string
                     since:
-                      description: Since when it is so, as far as that is known. RFC 3339 UTC.
+                      description: When the condition started, if known. RFC 3339 UTC.
                       nullable: true
                       type: string
                     status:
-                      description: Status.
+                      description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
                       type: string
                   required:
                   - gate
@@ -373,83 +387,83 @@ spec:
                   type: object
                 type: array
               blockedSince:
-                description: Since when gates hold it up before commit.
+                description: When gates started blocking the run before the commit.
                 nullable: true
                 type: string
               canary:
-                description: The canary, where one was started.
+                description: The latest canary attempt, if any.
                 nullable: true
                 properties:
                   attempt:
                     default: 0
                     description: >-
-                      Its number, from 1. Its pod says it too, so that the pod of an earlier one
-                      proves nothing.
+                      The attempt number, starting at 1. The pod is annotated with it, so that pods
+                      of earlier attempts are ignored.
                     format: int64
                     type: integer
                   bootId:
                     default: ""
-                    description: The boot that it is about.
+                    description: The boot ID that the attempt verifies.
                     type: string
                   deadline:
                     default: ""
-                    description: When it must have ended, RFC 3339 UTC.
+                    description: When the attempt times out, RFC 3339 UTC.
                     type: string
                   endedAt:
-                    description: When it ended; missing while it is at work.
+                    description: When the attempt ended. Absent while it is running.
                     nullable: true
                     type: string
                   message:
                     default: ""
-                    description: One sentence for people.
+                    description: A human-readable summary.
                     type: string
                   reason:
-                    description: "`Passed`, `CanaryFailed` or `CanaryTimedOut`; empty while it is at work, and if it was called off."
+                    description: "`Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled."
                     type: string
                   result:
-                    description: What its program counted.
+                    description: The DNS query results.
                     nullable: true
                     properties:
                       server:
-                        description: The DNS server that it asked, with its port.
+                        description: Address and port of the DNS server.
                         type: string
                       tcp:
-                        description: Over TCP.
+                        description: Queries over TCP.
                         properties:
                           answered:
-                            description: Those that were answered with an address in time.
+                            description: The number of queries that returned an address in time.
                             format: int64
                             type: integer
                           asked:
-                            description: Queries that were made; none is repeated.
+                            description: The number of queries sent. Queries are not retried.
                             format: int64
                             type: integer
                           lost:
                             additionalProperties:
                               format: int64
                               type: integer
-                            description: The others, by what became of them.
+                            description: The number of lost queries, by cause.
                             type: object
                         required:
                         - answered
                         - asked
                         type: object
                       udp:
-                        description: Over UDP.
+                        description: Queries over UDP.
                         properties:
                           answered:
-                            description: Those that were answered with an address in time.
+                            description: The number of queries that returned an address in time.
                             format: int64
                             type: integer
                           asked:
-                            description: Queries that were made; none is repeated.
+                            description: The number of queries sent. Queries are not retried.
                             format: int64
                             type: integer
                           lost:
                             additionalProperties:
                               format: int64
                               type: integer
-                            description: The others, by what became of them.
+                            description: The number of lost queries, by cause.
                             type: object
                         required:
                         - answered
@@ -461,15 +475,15 @@ spec:
                     - udp
                     type: object
                   resumed:
-                    description: "A person said `resume` after it had failed: another attempt follows."
+                    description: A user resumed the run after this attempt failed, so another attempt follows.
                     type: boolean
                 type: object
               committedAt:
-                description: When it was committed.
+                description: When the run was committed.
                 nullable: true
                 type: string
               conditions:
-                description: kstatus conditions and our own.
+                description: The kstatus conditions and maint's own conditions.
                 items:
                   description: A condition.
                   properties:
@@ -477,14 +491,14 @@ spec:
                       description: When the status last changed.
                       type: string
                     message:
-                      description: A sentence.
+                      description: A human-readable description.
                       type: string
                     observedGeneration:
-                      description: Generation that it speaks of.
+                      description: The generation of the spec that this condition reflects.
                       format: int64
                       type: integer
                     reason:
-                      description: PascalCase.
+                      description: The PascalCase reason for the status.
                       type: string
                     status:
                       description: True, False, Unknown.
@@ -504,127 +518,139 @@ spec:
                   type: object
                 type: array
               configHash:
-                description: Hash of the configuration that the frozen fields below come from.
+                description: Hash of the configuration in effect when the run started.
                 type: string
               cordonOffAt:
-                description: "When our cordon was seen to be off after commit: we took it off, somebody did, or there never was one."
+                description: >-
+                  When maint observed, after the commit, that its cordon was removed or had never
+                  been set.
                 nullable: true
                 type: string
               deadline:
-                description: Its deadline, absolute; while settling it is moved on by progress.
+                description: The deadline of the current phase. In Settling, progress extends it.
                 nullable: true
                 type: string
               dns:
-                description: DNS over the run.
+                description: DNS availability during the run.
                 nullable: true
                 properties:
                   changes:
                     default: 0
-                    description: How often the number changed.
+                    description: How many times the number of ready endpoints changed.
                     format: int64
                     type: integer
                   countedUntil:
-                    description: Up to when all this is counted, RFC 3339 UTC.
+                    description: The end of the measured period, RFC 3339 UTC.
                     nullable: true
                     type: string
                   events:
-                    description: The first number and each change, oldest first; cut in the middle.
+                    description: >-
+                      The initial count and each change, oldest first. A long list is truncated in
+                      the middle.
                     items:
-                      description: The number of ready DNS endpoints from an instant on.
+                      description: A change in the number of ready DNS endpoints.
                       properties:
                         at:
                           default: ""
-                          description: When it was seen, RFC 3339 UTC.
+                          description: When the change was observed, RFC 3339 UTC.
                           type: string
                         ready:
-                          description: How many; missing where that is not known.
+                          description: The number of ready endpoints. Absent if unknown.
                           format: int64
                           nullable: true
                           type: integer
                       type: object
                     type: array
                   eventsLeftOut:
-                    description: How many events were cut.
+                    description: The number of events omitted.
                     format: int64
                     type: integer
                   lastReady:
-                    description: The last number seen.
+                    description: The last observed number of ready endpoints.
                     format: int64
                     nullable: true
                     type: integer
                   minReady:
-                    description: Lowest number seen; missing if they could never be counted.
+                    description: >-
+                      The lowest number of ready endpoints observed. Absent if they could never be
+                      counted.
                     format: int64
                     nullable: true
                     type: integer
                   unknownSeconds:
                     default: 0
-                    description: "Seconds of which nothing is known, rounded up: reads failed, or a leader went with what it had seen."
+                    description: Seconds without data, rounded up, because reads failed or the leader changed.
                     format: int64
                     type: integer
                   unwatchedSeconds:
                     default: 0
-                    description: "Whole seconds in which they were read now and then but not watched: a short gap may have been missed."
+                    description: >-
+                      Seconds in which endpoints were polled but not watched, rounded down. A short
+                      outage might have been missed.
                     format: int64
                     type: integer
                   zeroReadySeconds:
                     default: 0
-                    description: Seconds in which none was ready, rounded up.
+                    description: Seconds without a ready endpoint, rounded up.
                     format: int64
                     type: integer
                 type: object
               drain:
-                description: The drain in numbers.
+                description: Progress of the drain.
                 nullable: true
                 properties:
                   evicted:
                     default: 0
-                    description: Evictions that the API accepted.
+                    description: The number of evictions that the API server accepted.
                     format: int64
                     type: integer
                   left:
                     default: 0
-                    description: Pods still there.
+                    description: The number of pods still on the node.
                     format: int64
                     type: integer
                   planned:
                     default: 0
-                    description: Pods that were to go when the drain began.
+                    description: The number of pods to evict when the drain started.
                     format: int64
                     type: integer
                   waiting:
-                    description: Who is still there and why.
+                    description: The remaining pods and what each is waiting for.
                     items:
                       type: string
                     type: array
                 type: object
               endsAs:
-                description: "How BackingOut will end: `Failed` or `Cancelled`."
+                description: "The phase that follows BackingOut: `Failed` or `Cancelled`."
                 type: string
               endsBecause:
-                description: And why; `message` may say what it waits for meanwhile.
+                description: >-
+                  Why the run is backing out. Meanwhile, `message` can describe what it is
+                  waiting for.
                 type: string
               findings:
-                description: The latest findings that are not fine, worst first.
+                description: The latest findings that did not pass, worst first.
                 items:
-                  description: A finding, kept.
+                  description: The stored result of a gate.
                   properties:
                     evidence:
-                      description: What it was seen on, for "no worse than before"; cut.
+                      description: >-
+                        Supporting evidence, used for comparison with the baseline. The list can be
+                        truncated.
                       items:
-                        description: One object's field that led to a finding, kept.
+                        description: A field of an object that supports a finding.
                         properties:
                           field:
-                            description: The field.
+                            description: Path of the field.
                             type: string
                           object:
-                            description: "`Kind namespace/name`."
+                            description: The object, as `Kind namespace/name`.
                             type: string
                           value:
-                            description: What was seen.
+                            description: The observed value.
                             type: string
                           wanted:
-                            description: What would have passed.
+                            description: The expected value.
                             type: string
                         required:
                         - field
@@ -634,28 +660,28 @@ spec:
                         type: object
                       type: array
                     evidenceLeftOut:
-                      description: How many pieces of evidence were cut.
+                      description: The number of evidence entries omitted.
                       format: int64
                       nullable: true
                       type: integer
                     gate:
-                      description: Gate id.
+                      description: ID of the gate.
                       type: string
                     message:
-                      description: Sentence.
+                      description: A human-readable description.
                       type: string
                     outlook:
-                      description: What would end it.
+                      description: How to resolve the problem.
                       nullable: true
                       properties:
                         heals:
-                          description: "Whether that comes without a person: yes, perhaps or no."
+                          description: "Whether the problem resolves without user action: `yes`, `perhaps` or `no`."
                           type: string
                         needs:
-                          description: What would unblock it.
+                          description: What is needed to resolve the problem.
                           type: string
                         waitEnds:
-                          description: When the wait ends that it depends on. RFC 3339 UTC.
+                          description: When the relevant wait ends, RFC 3339 UTC.
                           nullable: true
                           type: string
                       required:
@@ -663,14 +689,14 @@ spec:
                       - needs
                       type: object
                     reason:
-                      description: Reason.
+                      description: The PascalCase reason.
                       type: string
                     since:
-                      description: Since when it is so, as far as that is known. RFC 3339 UTC.
+                      description: When the condition started, if known. RFC 3339 UTC.
                       nullable: true
                       type: string
                     status:
-                      description: Status.
+                      description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
                       type: string
                   required:
                   - gate
@@ -680,70 +706,72 @@ spec:
                   type: object
                 type: array
               greenSince:
-                description: Since when all is green in the present phase.
+                description: Since when all gates have passed in the current phase.
                 nullable: true
                 type: string
               greenSweeps:
                 default: 0
-                description: Green sweeps in a row, and the instant of the last one counted.
+                description: The number of consecutive sweeps that passed.
                 format: int64
                 type: integer
               haltedSince:
-                description: Since when somebody's halt keeps it still before commit.
+                description: When a halt paused the run before the commit.
                 nullable: true
                 type: string
               heardCancel:
-                description: The last `cancel` that was dealt with after commit.
+                description: The last `cancel` that was handled after the commit.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
                 - by
                 type: object
               heardResume:
-                description: "The last `resume` that was dealt with: a word is obeyed once, whatever anybody's clock says."
+                description: >-
+                  The last `resume` that was handled. Each command is handled once, regardless of
+                  clock skew.
                 nullable: true
                 properties:
                   accept:
-                    description: "`resume`, `cancel`: go on unproven."
+                    description: "For `resume` and `cancel`: continue without verifying the node."
                     type: boolean
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: Who issued the command.
                     type: string
                   exitCode:
-                    description: "`actionDone`: the exit code of a command that failed."
+                    description: "For `actionDone`: the exit code of the failed command."
                     format: int64
                     nullable: true
                     type: integer
                   failed:
-                    description: "`actionDone`: the command failed."
+                    description: "For `actionDone`: the external command failed."
                     type: boolean
                 required:
                 - at
                 - by
                 type: object
               heldAt:
-                description: When it was last held; it stays after the run went on.
+                description: When the run last entered Held. It stays set after the run resumes.
                 nullable: true
                 type: string
               incidents:
@@ -769,17 +797,19 @@ spec:
                   type: object
                 type: array
               intent:
-                description: "What is about to be made irreversible: written before it is."
+                description: The intent to perform the irreversible action. It is written before the action.
                 nullable: true
                 properties:
                   at:
-                    description: When it was decided.
+                    description: When the intent was written.
                     type: string
                   bootId:
-                    description: Boot ID that the act replaces; the act is void on any other.
+                    description: The boot ID that the action applies to. The intent is void for any other boot.
                     type: string
                   validUntil:
-                    description: Until when a program may claim it; renewed only while the gates agree.
+                    description: >-
+                      Until when a client can claim the action. It is extended only while the gates
+                      pass.
                     type: string
                 required:
                 - at
@@ -787,116 +817,120 @@ spec:
                 - validUntil
                 type: object
               kured:
-                description: What passed between us and kured.
+                description: The state of the hand-over to kured.
                 nullable: true
                 properties:
                   askEpoch:
                     default: 0
                     description: |-
-                      Raised whenever a question must be heard that was asked after something was done; see annotation
-                      `maint.dev/asked`.
+                      Incremented when the run needs a kured query that is later than a given change. The annotation `maint.dev/asked`
+                      records the epoch of the last query.
                     format: int64
                     type: integer
                   closing:
-                    description: "A grant that was offered and withdrawn: kured may still act on the `go` that it heard."
+                    description: A withdrawn grant. kured might still act on a `go` that it already received.
                     nullable: true
                     properties:
                       epoch:
                         default: 0
                         description: >-
-                          The epoch that kured must have asked in, and been refused in, before the lock
-                          is given back.
+                          The epoch in which kured must have queried and been refused before maint
+                          releases the lock.
                         format: int64
                         type: integer
                       pod:
                         default: ""
                         description: |-
-                          kured's pods on the node as [`KuredRecord::pod`] has them, of the time of the grant: a change proves that the
+                          kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`. A change shows that the
                           old process is gone.
                         type: string
                       takenAt:
-                        description: When kured's lock was first seen in our hands.
+                        description: When maint first observed that it held kured's lock.
                         nullable: true
                         type: string
                       used:
                         description: |-
-                          kured took its lock with this grant and lost it: that we hold the lock stops nothing any more, only the end of
-                          its work counts.
+                          kured took its lock under this grant and then lost it. Holding the lock no longer stops kured, so maint waits
+                          for kured to finish.
                         type: boolean
                     type: object
                   grants:
                     default: 0
-                    description: Grants that were given and taken; a second one is the last.
+                    description: The number of grants that kured has used. The limit is two.
                     format: int64
                     type: integer
                   heldSince:
-                    description: "With another action than kured: when our hold of kured's lock was first seen."
+                    description: "With an action other than `kured`: when maint first observed that it held kured's lock."
                     nullable: true
                     type: string
                   listeningSince:
-                    description: "While the wish waits: since when the present leader listens for kured's questions."
+                    description: "While the request is pending: when the current leader started listening for kured's queries."
                     nullable: true
                     type: string
                   lockGoneSince:
-                    description: Since when the lock no longer names the node although its boot is the same.
+                    description: When the lock stopped naming the node while the boot ID was unchanged.
                     nullable: true
                     type: string
                   periodSeconds:
-                    description: "kured's `--period` in seconds, as it was at the hand-over: its next look is at most so far away. 0 before that."
+                    description: >-
+                      kured's `--period` in seconds at the hand-over, which bounds the time to its
+                      next query. 0 before the hand-over.
                     format: int64
                     type: integer
                   pod:
                     description: >-
-                      kured's pods on the node when the grant was given, as `uid/restarts`, separated
-                      by commas.
+                      kured's pods on the node at the time of the grant, as comma-separated
+                      `uid/restarts`.
                     type: string
                   seenLock:
-                    description: "With it kured's lock is what committed the run: `created` of the node's entry as it was seen last."
+                    description: >-
+                      The last observed `created` time of the node's entry in kured's lock. Set if
+                      kured's lock committed the run.
                     nullable: true
                     type: string
                   sentinel:
-                    description: The sentinel file that we put on the node, if we did.
+                    description: The sentinel file that maint created on the node, if any.
                     nullable: true
                     properties:
                       askedAt:
                         default: ""
-                        description: When we asked for it.
+                        description: When maint requested the file.
                         type: string
                       path:
                         default: ""
-                        description: The file on the node.
+                        description: Path of the file on the node.
                         type: string
                       removedAt:
-                        description: When it was taken away, or found to be gone.
+                        description: When the file was removed or found to be missing.
                         type: string
                     type: object
                 type: object
               lastSweep:
-                description: Instant of the last sweep that was counted.
+                description: Time of the last sweep that was counted.
                 nullable: true
                 type: string
               limits:
-                description: Frozen at the start.
+                description: The timeouts. Fixed when the run starts.
                 nullable: true
                 properties:
                   drainSeconds:
-                    description: From the first eviction try to the last pod gone.
+                    description: Time allowed from the first eviction attempt until the last pod is gone.
                     format: int64
                     type: integer
                   handoverSeconds:
-                    description: How long gates may hold it up after the cordon.
+                    description: How long gates can block the run after the cordon.
                     format: int64
                     type: integer
                   returnSeconds:
-                    description: From commit to Ready.
+                    description: Time allowed from the commit until the node is Ready.
                     format: int64
                     type: integer
                   settleSeconds:
-                    description: Without progress after the uncordon.
+                    description: Time allowed without progress after the uncordon.
                     format: int64
                     type: integer
                   verifySeconds:
-                    description: From the return to all green.
+                    description: Time allowed from the node's return until all gates pass.
                     format: int64
                     type: integer
                 required:
@@ -907,27 +941,27 @@ spec:
                 - verifySeconds
                 type: object
               matrix:
-                description: The matrix before and after.
+                description: API server to kubelet reachability before and after the action.
                 nullable: true
                 properties:
                   after:
-                    description: The same after its return.
+                    description: Reachable and total paths after the node returned.
                     type: string
                   before:
                     default: ""
-                    description: "`9/9` before the node was touched."
+                    description: Reachable and total paths before the node was changed, such as `9/9`.
                     type: string
                   broken:
-                    description: "Pairs that are not green, as `server -> node: detail`."
+                    description: "Paths that did not pass, as `server -> node: detail`."
                     items:
                       type: string
                     type: array
                 type: object
               message:
-                description: One sentence for people.
+                description: A human-readable summary.
                 type: string
               node:
-                description: The node before and after.
+                description: The state of the node before and after the action.
                 nullable: true
                 properties:
                   addressesBefore:
@@ -936,23 +970,23 @@ spec:
                       type: string
                     type: array
                   bootIdAfter:
-                    description: Boot ID after the return.
+                    description: Boot ID after the node returned.
                     type: string
                   bootIdBefore:
                     default: ""
                     description: Boot ID at the start.
                     type: string
                   daemonSets:
-                    description: "`namespace/name` of the DaemonSets that had a Ready pod there at the start, the first 100."
+                    description: "`namespace/name` of the first 100 DaemonSets that had a Ready pod on the node at the start."
                     items:
                       type: string
                     type: array
                   kernelAfter:
-                    description: Kernel after the return.
+                    description: Kernel version after the node returned.
                     type: string
                   kernelBefore:
                     default: ""
-                    description: Kernel at the start.
+                    description: Kernel version at the start.
                     type: string
                   staticPods:
                     description: "`namespace/name` of the static pods that were Ready at the start."
@@ -961,74 +995,76 @@ spec:
                     type: array
                   uid:
                     default: ""
-                    description: "`metadata.uid`"
+                    description: UID of the Node.
                     type: string
                   wasUnschedulable:
                     default: false
-                    description: "Somebody else had cordoned it when a manual run began: that cordon stays."
+                    description: >-
+                      The node was already cordoned when a manual run started. maint leaves that
+                      cordon in place.
                     type: boolean
                 type: object
               observedGeneration:
                 default: 0
-                description: Generation of the spec that this status has seen.
+                description: The generation of the spec that this status reflects.
                 format: int64
                 type: integer
               offeredAt:
                 description: >-
-                  When an intent was first written; from then on the act may come late, also
-                  after it was called off.
+                  When an intent was first written. From then on the action can still happen
+                  late, even after a cancellation.
                 nullable: true
                 type: string
               outbox:
-                description: Messages for people, queued in the same write as what they tell.
+                description: Notifications, queued in the same write as the change that they report.
                 items:
-                  description: A message for people.
+                  description: A queued notification.
                   properties:
                     attempts:
                       default: 0
-                      description: Tries so far.
+                      description: The number of delivery attempts.
                       format: int64
                       type: integer
                     createdAt:
-                      description: When it was queued.
+                      description: When the notification was queued.
                       type: string
                     deliveredTo:
-                      description: Receivers that took it.
+                      description: Receivers that accepted the notification.
                       items:
                         type: string
                       type: array
                     id:
-                      description: "Stable: a receiver may drop a second one."
+                      description: A stable ID that receivers can use to drop duplicates.
                       type: string
                     kind:
-                      description: See `MessageKind`.
+                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`."
                       type: string
                     lastError:
-                      description: The last error, without secrets.
+                      description: The last delivery error, with secrets removed.
                       type: string
                     pending:
-                      description: Receivers that have not taken it yet although it was tried.
+                      description: Receivers for which delivery was attempted and has not succeeded.
                       items:
-                        description: A receiver that did not take a message yet.
+                        description: A receiver that has not accepted a notification yet.
                         properties:
                           attempts:
-                            description: Tries so far.
+                            description: The number of delivery attempts.
                             format: int64
                             type: integer
                           firstAttemptAt:
-                            description: The first one, RFC 3339 UTC.
+                            description: Time of the first attempt, RFC 3339 UTC.
                             type: string
                           givenUp:
-                            description: It is not tried any more.
+                            description: maint no longer retries the delivery.
                             type: boolean
                           lastAttemptAt:
-                            description: The last one.
+                            description: Time of the last attempt.
                             type: string
                           nextAttemptAt:
-                            description: Not before then; empty when given up.
+                            description: Earliest time of the next attempt. Empty if maint has given up.
                             type: string
                           receiver:
-                            description: Its name in the configuration.
+                            description: Name of the receiver in the configuration.
                             type: string
                         required:
                         - attempts
@@ -1041,7 +1077,7 @@ spec:
                       description: "`info`, `warning` or `critical`."
                       type: string
                     text:
-                      description: The text.
+                      description: The text of the notification.
                       type: string
                   required:
                   - createdAt
@@ -1052,48 +1088,48 @@ spec:
                   type: object
                 type: array
               outcome:
-                description: "Why it ended or waits: see `Outcome`, or the reason of a gate."
+                description: "Why the run ended or is waiting: an outcome or a gate's reason."
                 type: string
               phase:
                 default: ""
-                description: See `Phase`; empty means Pending.
+                description: The phase of the run. Empty means Pending.
                 type: string
               progressMark:
-                description: What was not whole at the last look while settling; a change of it is progress.
+                description: What was unhealthy at the last check in Settling. A change counts as progress.
                 type: string
               reboots:
                 default: false
-                description: "Frozen at the start: whether the boot ID must change."
+                description: Whether the boot ID must change. Fixed when the run starts.
                 type: boolean
               returnedAt:
-                description: When the node was seen back.
+                description: When maint observed that the node had returned.
                 nullable: true
                 type: string
               stepStartedAt:
-                description: When the present phase began, RFC 3339 UTC.
+                description: When the current phase started, RFC 3339 UTC.
                 nullable: true
                 type: string
               strategy:
-                description: "Frozen at the start: `cordon-only` or `drain`."
+                description: "`cordon-only` or `drain`. Fixed when the run starts."
                 type: string
               term:
                 default: 0
-                description: Term of the leader that wrote it.
+                description: Term of the leader that wrote this status.
                 format: int64
                 type: integer
               timeline:
-                description: What happened, oldest first.
+                description: The events of the run, oldest first.
                 items:
-                  description: Something that happened.
+                  description: An event in a run.
                   properties:
                     at:
-                      description: When.
+                      description: When the event happened.
                       type: string
                     message:
-                      description: What.
+                      description: A description of the event.
                       type: string
                     phase:
-                      description: Phase that began.
+                      description: The phase that the run entered.
                       type: string
                   required:
                   - at
@@ -1102,21 +1138,23 @@ spec:
                   type: object
                 type: array
               warnings:
-                description: Things that were odd and did not stop it.
+                description: Problems that did not block the run.
                 items:
                   type: string
                 type: array
               window:
-                description: "Frozen at the start: the window that an unattended run began in."
+                description: The window in which an unattended run started.
                 nullable: true
                 properties:
                   endsAt:
                     default: ""
-                    description: "The hard stop, RFC 3339 UTC: a run that is not committed by then is put back."
+                    description: >-
+                      When the window closes, RFC 3339 UTC. A run that is not committed by then is
+                      rolled back.
                     type: string
                   opening:
                     default: ""
-                    description: "Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened."
+                    description: "ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`."
                     type: string
                 type: object
               workloads:
@@ -1136,7 +1174,7 @@ spec:
                       description: The controller's namespace.
                       type: string
                     ready:
-                      description: Its Ready pods on all nodes.
+                      description: The number of Ready pods across all nodes.
                       format: int64
                       type: integer
                   required:
@@ -1187,23 +1225,25 @@ spec:
         description: Auto-generated derived type for MaintenanceReportSpec via `CustomResource`
         properties:
           spec:
-            description: What a report is about.
+            description: The subject of a report.
             properties:
               accepted:
-                description: Runs may start although this post-check is not clear.
+                description: Set by a user to allow runs although this post-check is not clear.
                 nullable: true
                 properties:
                   at:
-                    description: When, RFC 3339 UTC.
+                    description: When the post-check was accepted, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who.
+                    description: The user who accepted the post-check.
                     type: string
                   reason:
-                    description: Why.
+                    description: The reason given by the user.
                     type: string
                   round:
-                    description: "`status.check.round` as the person saw it. The word does not hold for a later one."
+                    description: >-
+                      The value of `status.check.round` that the user accepted. Later rounds are not
+                      covered.
                     format: int64
                     type: integer
                 required:
@@ -1216,17 +1256,17 @@ spec:
                 description: "`window`, `post-check` or `sweep`."
                 type: string
               window:
-                description: The opening of a window that it is about; with kind `window`.
+                description: The window occurrence that the report covers. Set for kind `window`.
                 nullable: true
                 properties:
                   endsAt:
-                    description: When it closed.
+                    description: When the window closed.
                     type: string
                   opening:
-                    description: "Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened."
+                    description: "ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`."
                     type: string
                   startsAt:
-                    description: When it opened, RFC 3339 UTC.
+                    description: When the window opened, RFC 3339 UTC.
                     type: string
                 required:
                 - endsAt
@@ -1237,55 +1277,59 @@ spec:
             - kind
             type: object
           status:
-            description: What a report says. Written by the leader only.
+            description: The content of a report. Only the leader writes it.
             nullable: true
             properties:
               backlog:
                 default: 0
-                description: Nodes that still wait, those beyond the end of the list among them.
+                description: The number of nodes still waiting, including those omitted from `skipped`.
                 format: int64
                 type: integer
               check:
-                description: Of a post-check or a sweep.
+                description: The state of a post-check or sweep.
                 nullable: true
                 properties:
                   allNodes:
                     default: false
-                    description: Every node is judged, and not only the control plane and the nodes of `boots`.
+                    description: All nodes are checked, not only the control plane and the nodes in `boots`.
                     type: boolean
                   boots:
-                    description: "The boots that it proves once it is clear, as digests of node and boot ID: thousands have to fit."
+                    description: |-
+                      The boots that count as verified once the post-check is clear. They are stored as digests of node name and boot
+                      ID so that thousands fit.
                     items:
                       type: string
                     type: array
                   cause:
-                    description: Why a post-check began, or began anew.
+                    description: Why the post-check started or restarted.
                     type: string
                   deadline:
-                    description: When a running post-check turns red, RFC 3339 UTC.
+                    description: When a running post-check fails if it is not clear, RFC 3339 UTC.
                     nullable: true
                     type: string
                   findings:
-                    description: What the last look that changed anything found, worst first.
+                    description: The findings as of the last change, worst first.
                     items:
-                      description: A finding, kept.
+                      description: The stored result of a gate.
                       properties:
                         evidence:
-                          description: What it was seen on, for "no worse than before"; cut.
+                          description: >-
+                            Supporting evidence, used for comparison with the baseline. The list can be
+                            truncated.
                           items:
-                            description: One object's field that led to a finding, kept.
+                            description: A field of an object that supports a finding.
                             properties:
                               field:
-                                description: The field.
+                                description: Path of the field.
                                 type: string
                               object:
-                                description: "`Kind namespace/name`."
+                                description: The object, as `Kind namespace/name`.
                                 type: string
                               value:
-                                description: What was seen.
+                                description: The observed value.
                                 type: string
                               wanted:
-                                description: What would have passed.
+                                description: The expected value.
                                 type: string
                             required:
                             - field
@@ -1295,28 +1339,28 @@ spec:
                             type: object
                           type: array
                         evidenceLeftOut:
-                          description: How many pieces of evidence were cut.
+                          description: The number of evidence entries omitted.
                           format: int64
                           nullable: true
                           type: integer
                         gate:
-                          description: Gate id.
+                          description: ID of the gate.
                           type: string
                         message:
-                          description: Sentence.
+                          description: A human-readable description.
                           type: string
                         outlook:
-                          description: What would end it.
+                          description: How to resolve the problem.
                           nullable: true
                           properties:
                             heals:
-                              description: "Whether that comes without a person: yes, perhaps or no."
+                              description: "Whether the problem resolves without user action: `yes`, `perhaps` or `no`."
                               type: string
                             needs:
-                              description: What would unblock it.
+                              description: What is needed to resolve the problem.
                               type: string
                             waitEnds:
-                              description: When the wait ends that it depends on. RFC 3339 UTC.
+                              description: When the relevant wait ends, RFC 3339 UTC.
                               nullable: true
                               type: string
                           required:
@@ -1324,14 +1368,14 @@ spec:
                           - needs
                           type: object
                         reason:
-                          description: Reason.
+                          description: The PascalCase reason.
                           type: string
                         since:
-                          description: Since when it is so, as far as that is known. RFC 3339 UTC.
+                          description: When the condition started, if known. RFC 3339 UTC.
                           nullable: true
                           type: string
                         status:
-                          description: Status.
+                          description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
                           type: string
                       required:
                       - gate
@@ -1342,78 +1386,82 @@ spec:
                     type: array
                   round:
                     default: 0
-                    description: "How often a post-check began: once more for whatever comes back before it is clear."
+                    description: >-
+                      How many times the post-check has started. It restarts if another node or API
+                      server returns before it is clear.
                     format: int64
                     type: integer
                   routine:
                     default: false
-                    description: "Workers joined and no more: it stops no run, and nobody is told if that went well."
+                    description: >-
+                      The only change is that workers joined. The post-check blocks no run and sends
+                      no notification if it passes.
                     type: boolean
                   told:
-                    description: "The faults that people have been told of: reasons, and pairs as `server -> node`."
+                    description: "The faults that were already reported in a notification: reasons, and paths as `server -> node`."
                     items:
                       type: string
                     type: array
                 type: object
               madeAt:
-                description: When it was made, RFC 3339 UTC.
+                description: When the report was created, RFC 3339 UTC.
                 type: string
               message:
-                description: The verdict line.
+                description: A one-line summary of the verdict.
                 type: string
               mode:
-                description: The mode that unattended runs were in when it was made.
+                description: The mode in effect when the report was created.
                 type: string
               outbox:
-                description: Messages for people.
+                description: Queued notifications.
                 items:
-                  description: A message for people.
+                  description: A queued notification.
                   properties:
                     attempts:
                       default: 0
-                      description: Tries so far.
+                      description: The number of delivery attempts.
                       format: int64
                       type: integer
                     createdAt:
-                      description: When it was queued.
+                      description: When the notification was queued.
                       type: string
                     deliveredTo:
-                      description: Receivers that took it.
+                      description: Receivers that accepted the notification.
                       items:
                         type: string
                       type: array
                     id:
-                      description: "Stable: a receiver may drop a second one."
+                      description: A stable ID that receivers can use to drop duplicates.
                       type: string
                     kind:
-                      description: See `MessageKind`.
+                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`."
                       type: string
                     lastError:
-                      description: The last error, without secrets.
+                      description: The last delivery error, with secrets removed.
                       type: string
                     pending:
-                      description: Receivers that have not taken it yet although it was tried.
+                      description: Receivers for which delivery was attempted and has not succeeded.
                       items:
-                        description: A receiver that did not take a message yet.
+                        description: A receiver that has not accepted a notification yet.
                         properties:
                           attempts:
-                            description: Tries so far.
+                            description: The number of delivery attempts.
                             format: int64
                             type: integer
                           firstAttemptAt:
-                            description: The first one, RFC 3339 UTC.
+                            description: Time of the first attempt, RFC 3339 UTC.
                             type: string
                           givenUp:
-                            description: It is not tried any more.
+                            description: maint no longer retries the delivery.
                             type: boolean
                           lastAttemptAt:
-                            description: The last one.
+                            description: Time of the last attempt.
                             type: string
                           nextAttemptAt:
-                            description: Not before then; empty when given up.
+                            description: Earliest time of the next attempt. Empty if maint has given up.
                             type: string
                           receiver:
-                            description: Its name in the configuration.
+                            description: Name of the receiver in the configuration.
                             type: string
                         required:
                         - attempts
@@ -1426,7 +1474,7 @@ spec:
                       description: "`info`, `warning` or `critical`."
                       type: string
                     text:
-                      description: The text.
+                      description: The text of the notification.
                       type: string
                   required:
                   - createdAt
@@ -1437,86 +1485,92 @@ spec:
                   type: object
                 type: array
               runs:
-                description: The runs of the window, in the order in which they began; cut.
+                description: The runs in the window, in start order. The list can be truncated.
                 items:
-                  description: A run of a window.
+                  description: A run in a window.
                   properties:
                     dns:
-                      description: DNS over the run.
+                      description: DNS availability during the run.
                       nullable: true
                       properties:
                         changes:
                           default: 0
-                          description: How often the number changed.
+                          description: How many times the number of ready endpoints changed.
                           format: int64
                           type: integer
                         countedUntil:
-                          description: Up to when all this is counted, RFC 3339 UTC.
+                          description: The end of the measured period, RFC 3339 UTC.
                           nullable: true
                           type: string
                         events:
-                          description: The first number and each change, oldest first; cut in the middle.
+                          description: >-
+                            The initial count and each change, oldest first. A long list is truncated in
+                            the middle.
                           items:
-                            description: The number of ready DNS endpoints from an instant on.
+                            description: A change in the number of ready DNS endpoints.
                             properties:
                               at:
                                 default: ""
-                                description: When it was seen, RFC 3339 UTC.
+                                description: When the change was observed, RFC 3339 UTC.
                                 type: string
                               ready:
-                                description: How many; missing where that is not known.
+                                description: The number of ready endpoints. Absent if unknown.
                                 format: int64
                                 nullable: true
                                 type: integer
                             type: object
                           type: array
                         eventsLeftOut:
-                          description: How many events were cut.
+                          description: The number of events omitted.
                           format: int64
                           type: integer
                         lastReady:
-                          description: The last number seen.
+                          description: The last observed number of ready endpoints.
                           format: int64
                           nullable: true
                           type: integer
                         minReady:
-                          description: Lowest number seen; missing if they could never be counted.
+                          description: >-
+                            The lowest number of ready endpoints observed. Absent if they could never be
+                            counted.
                           format: int64
                           nullable: true
                           type: integer
                         unknownSeconds:
                           default: 0
-                          description: "Seconds of which nothing is known, rounded up: reads failed, or a leader went with what it had seen."
+                          description: Seconds without data, rounded up, because reads failed or the leader changed.
                           format: int64
                           type: integer
                         unwatchedSeconds:
                           default: 0
-                          description: "Whole seconds in which they were read now and then but not watched: a short gap may have been missed."
+                          description: >-
+                            Seconds in which endpoints were polled but not watched, rounded down. A short
+                            outage might have been missed.
                           format: int64
                           type: integer
                         zeroReadySeconds:
                           default: 0
-                          description: Seconds in which none was ready, rounded up.
+                          description: Seconds without a ready endpoint, rounded up.
                           format: int64
                           type: integer
                       type: object
                     message:
-                      description: One sentence.
+                      description: A human-readable summary.
                       type: string
                     node:
-                      description: The node.
+                      description: Name of the node.
                       type: string
                     outcome:
-                      description: Why it ended or waits.
+                      description: Why the run ended or is waiting.
                       type: string
                     phase:
-                      description: Its phase when the report was made.
+                      description: The phase of the run when the report was created.
                       type: string
                     record:
-                      description: Name of the record.
+                      description: Name of the Maintenance.
                       type: string
                     seconds:
-                      description: Seconds from its cordon to its end, or to the report.
+                      description: Seconds from the cordon to the end of the run, or to the time of the report.
                       format: int64
                       type: integer
                   required:
@@ -1529,35 +1583,37 @@ spec:
                   type: object
                 type: array
               skipped:
-                description: Nodes that wanted to be maintained and were not, the longest waiting first; cut.
+                description: >-
+                  Nodes whose requested maintenance did not start, longest waiting first. The
+                  list can be truncated.
                 items:
-                  description: A node that wanted to be maintained and was not.
+                  description: A node whose requested maintenance did not start.
                   properties:
                     askedAt:
-                      description: Since when it wants to be maintained, RFC 3339 UTC.
+                      description: When the maintenance was requested, RFC 3339 UTC.
                       type: string
                     blockedSince:
-                      description: Since when gates stop it; empty where they do not.
+                      description: When gates started blocking the node. Empty if none does.
                       type: string
                     gate:
                       description: >-
-                        Gate of the first finding that stopped it; empty where it was never judged, or
-                        where only its turn did not come.
+                        Gate of the first blocking finding. Empty if the node was never evaluated or
+                        was only waiting for its turn.
                       type: string
                     message:
-                      description: Its sentence, or what it waited for.
+                      description: Message of the first blocking finding, or what the node was waiting for.
                       type: string
                     node:
-                      description: The node.
+                      description: Name of the node.
                       type: string
                     reason:
-                      description: Reason of that finding.
+                      description: Reason of the first blocking finding.
                       type: string
                     record:
-                      description: Name of the record.
+                      description: Name of the Maintenance.
                       type: string
                     wouldHaveStarted:
-                      description: "Mode `observe`: nothing but the mode stopped it."
+                      description: The run would have started if the mode had not been `observe`.
                       type: boolean
                   required:
                   - askedAt
@@ -1570,13 +1626,13 @@ spec:
                 type: array
               term:
                 default: 0
-                description: Term of the leader that wrote it.
+                description: Term of the leader that wrote this status.
                 format: int64
                 type: integer
               verdict:
                 description: |-
-                  Kind `window`: see `WindowVerdict`; else `blocked` or `unknown` until it is `clear`. Empty while it is being
-                  made.
+                  For kind `window`, the result of the window. For other kinds, `blocked` or `unknown` until it becomes `clear`.
+                  Empty while the report is being created.
                 type: string
             type: object
         required:

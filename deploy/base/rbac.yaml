@@ -1,4 +1,4 @@
-# Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
+# Generated from src/core/api/rbac by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # what the gates read
+  # read by the gates
   - apiGroups: [""]
     resources: [nodes, services, pods, persistentvolumes]
     verbs: [list]
@@ -62,31 +62,31 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenances, maintenancereports]
     verbs: [list]
-  # wake up when a node changes
+  # react to node changes
   - apiGroups: [""]
     resources: [nodes]
     verbs: [watch]
-  # look at a pod right before its eviction; wake up when it is gone
+  # check a pod right before its eviction, and detect when it is gone
   - apiGroups: [""]
     resources: [pods]
     verbs: [watch]
-  # wake up when a budget has room again
+  # detect when a PodDisruptionBudget allows evictions again
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [watch]
-  # wake up when kured takes its lock
+  # detect when kured takes its lock
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [watch]
-  # count ready DNS endpoints between two looks; see an API server leave
+  # count ready DNS endpoints between polls, and detect when an API server leaves
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [watch]
-  # read a record again; wake up when one changes
+  # refresh a Maintenance and react to its changes
   - apiGroups: [maint.dev]
     resources: [maintenances]
     verbs: [get, watch]
-  # cordon, uncordon, owner and proof, each guarded by resourceVersion
+  # cordon, uncordon and annotate nodes, guarded by resourceVersion
   - apiGroups: [""]
     resources: [nodes]
     verbs: [patch]
@@ -94,11 +94,11 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # write a wish down
+  # record a reboot request
   - apiGroups: [maint.dev]
     resources: [maintenances]
     verbs: [create]
-  # the finalizer, and when a standby was asked
+  # set the finalizer, and record kured queries that reach a standby replica
   - apiGroups: [maint.dev]
     resources: [maintenances]
     verbs: [patch]
@@ -113,7 +113,7 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports/status]
     verbs: [update]
-  # old post-checks and sweeps that are clear
+  # delete old post-checks and sweeps that are clear
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [delete]
@@ -141,7 +141,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # Events about nodes and records, which have no namespace of their own
+  # Events about Nodes and Maintenances, which are cluster-scoped
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -170,11 +170,11 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # what the gates read
+  # read by the gates
   - apiGroups: [""]
     resources: [pods, configmaps]
     verbs: [list]
-  # the leader's Lease; RBAC cannot narrow create to a name
+  # the leader's Lease; RBAC cannot restrict create by name
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
@@ -183,21 +183,21 @@ rules:
     resources: [leases]
     resourceNames: [maint]
     verbs: [get, update]
-  # maint-state; RBAC cannot narrow create to a name
+  # maint-state; RBAC cannot restrict create by name
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
-  # what a leader leaves
+  # persist the leader's state
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [maint-state]
     verbs: [patch]
-  # a token of ten minutes for the matrix, see runbooks/decisions/0009-probe-account.md
+  # a ten-minute token for the matrix, see runbooks/decisions/0009-probe-account.md
   - apiGroups: [""]
     resources: [serviceaccounts/token]
     resourceNames: [maint-probe]
     verbs: [create]
-  # Events about our own pods
+  # Events about maint's own pods
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -225,11 +225,11 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # the matrix: a fresh dial and /healthz of every kubelet
+  # the matrix: a new connection to every kubelet, and its /healthz
   - apiGroups: [""]
     resources: [nodes/proxy]
     verbs: [get]
-  # each API server, where system:public-info-viewer was taken away
+  # API server readiness, in case system:public-info-viewer was removed
   - nonResourceURLs: [/readyz]
     verbs: [get]
 ---
@@ -263,11 +263,11 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [get, list, watch]
-  # cordons, holds and proofs
+  # cordons, holds and verified boots
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list]
-  # kured's lock, and whether kured asks us
+  # kured's lock, and whether kured queries maint
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [list]
@@ -284,7 +284,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list]
-  # who leads
+  # the current leader
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [maint]
@@ -297,7 +297,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # what the gates read
+  # read by the gates
   - apiGroups: [""]
     resources: [nodes, services, pods, persistentvolumes]
     verbs: [list]
@@ -361,7 +361,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # what the gates read
+  # read by the gates
   - apiGroups: [""]
     resources: [pods, configmaps]
     verbs: [list]
@@ -381,19 +381,19 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [get, list, watch]
-  # cordons, holds and proofs
+  # cordons, holds and verified boots
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list]
-  # kured's lock, and whether kured asks us
+  # kured's lock, and whether kured queries maint
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [list]
-  # ask for a run, say a word in it; with deploy/actions a record can start a privileged pod
+  # request and control runs; with deploy/actions, a Maintenance can start a privileged pod
   - apiGroups: [maint.dev]
     resources: [maintenances]
     verbs: [create, patch]
-  # hold and release a node; RBAC cannot narrow it to an annotation, so it also cordons, labels and taints
+  # hold and release nodes; RBAC cannot restrict patch to an annotation, so this also allows cordons, labels and taints
   - apiGroups: [""]
     resources: [nodes]
     verbs: [patch]
@@ -414,12 +414,12 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list]
-  # who leads
+  # the current leader
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [maint]
     verbs: [get]
-  # the first halt; RBAC cannot narrow create to a name
+  # the first halt; RBAC cannot restrict create by name
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]

@@ -1,4 +1,4 @@
-# Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
+# Generated from src/core/api/rbac by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,4 +1,4 @@
-# Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
+# Generated from src/core/api/rbac by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # kured's lock is an annotation of its DaemonSet; RBAC cannot narrow patch to it, and kured's pods are privileged
+  # kured's lock is an annotation on its DaemonSet; RBAC cannot restrict patch to it, and kured's pods are privileged
   - apiGroups: [apps]
     resources: [daemonsets]
     resourceNames: [kured]
