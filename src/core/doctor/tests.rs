@@ -210,7 +210,7 @@ fn groups_nodes_with_the_same_problem() {
     let blocks: Vec<_> =
         results.iter().filter(|result| result.status == Status::Block).map(|result| result.message.as_str()).collect();
     assert_eq!(blocks.len(), 2, "{results:?}");
-    assert!(blocks[0].starts_with("kured on worker1, worker3 asks nobody"), "{blocks:?}");
+    assert!(blocks[0].starts_with("kured on worker1, worker3 reboots without querying maint"), "{blocks:?}");
     assert!(results[0].message.starts_with("kured on worker2 queries maint every 1m"), "{results:?}");
     assert_eq!(
         results[1].remedy,

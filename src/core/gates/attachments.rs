@@ -209,7 +209,7 @@ fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Opti
     let evidence = same.iter().map(|one| {
         let attached = one.attached.map_or("not set", |yes| if yes { "true" } else { "false" });
         let value = format!("{} (attached: {attached})", one.node_name);
-        Evidence::new(format!("VolumeAttachment {}", one.metadata.name), "spec.nodeName", value, "one node a volume")
+        Evidence::new(format!("VolumeAttachment {}", one.metadata.name), "spec.nodeName", value, "one node per volume")
     });
     let reason = Reason::VolumeAttachmentStale;
     Some(Problem { status, reason, message, since: None, evidence: evidence.collect() })

@@ -386,7 +386,7 @@ mod tests {
         ("failed", same, |case| case.facts.horizontal_pod_autoscalers = Observation::Failed { kind: FailureKind::Server, detail: "500".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "cannot read horizontal-pod-autoscalers (server): 500"),
         ("absent, though built in", same, |case| case.facts.horizontal_pod_autoscalers = Observation::Absent { at: now() }, UNKNOWN, Reason::ObservationFailed, "the API server reports that horizontal-pod-autoscalers do not exist, although the kind is built in"),
         ("stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.horizontal_pod_autoscalers { *at = now() - SignedDuration::from_secs(31) }, UNKNOWN, Reason::ObservationStale, "data for horizontal-pod-autoscalers is stale: 31s old (limit 30s)"),
-        ("malformed", |world| active(world)["status"] = json!(true), start, UNKNOWN, Reason::ObservationMalformed, "HorizontalPodAutoscaler kube-system/coredns: status.conditions[1].status is a boolean, wanted text"),
+        ("malformed", |world| active(world)["status"] = json!(true), start, UNKNOWN, Reason::ObservationMalformed, "HorizontalPodAutoscaler kube-system/coredns: status.conditions[1].status is a boolean, expected a string"),
         ("budgets failed and there is no autoscaler", no_hpa, |case| case.facts.pod_disruption_budgets = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() }, UNKNOWN, Reason::ObservationFailed, "cannot read pod-disruption-budgets (forbidden): 403"),
     ];
 

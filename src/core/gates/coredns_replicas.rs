@@ -181,7 +181,7 @@ mod tests {
                  coredns-b on worker3"),
             ("k3s#1606: a single CoreDNS", only_one, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
             ("k3s#1606, accepted by min_replicas = 1", only_one, |case| case.settings.coredns.min_replicas = 1, PASS, Reason::Passed, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 1): coredns-a on worker1"),
-            ("a terminating pod serves on and does not count", second_terminates, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+            ("a terminating pod still serves but does not count", second_terminates, start, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
                  coredns-b not counted (terminating)"),
             ("k3s#9274: stuck ContainerCreating after the restart", |world| { slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": false, "terminating": false}) }, settle, BLOCK, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
                  coredns-b not counted (not ready)"),
@@ -275,7 +275,7 @@ mod tests {
             ("not queried", same, |case| case.facts.services = Observation::NotAsked, UNKNOWN, Reason::NotAsked, "no data for services: not queried"),
             ("failed", same, |case| { case.facts.services = Observation::Failed { kind: FailureKind::Forbidden, detail: "no".to_owned(), at: now() } }, UNKNOWN, Reason::ObservationFailed, failed),
             ("stale", same, |case| { if let Observation::Known { at, .. } = &mut case.facts.endpoint_slices { *at = now() - jiff::SignedDuration::from_secs(31) } }, UNKNOWN, Reason::ObservationStale, old),
-            ("malformed slice: no verdict on what it may hold", |world| slice(world)["endpoints"][1]["conditions"]["ready"] = json!("yes"), start, UNKNOWN, Reason::ObservationMalformed, "EndpointSlice kube-system/kube-dns-x4k2p: endpoints[1].conditions.ready is text, wanted true or false"),
+            ("malformed slice: no verdict on what it may hold", |world| slice(world)["endpoints"][1]["conditions"]["ready"] = json!("yes"), start, UNKNOWN, Reason::ObservationMalformed, "EndpointSlice kube-system/kube-dns-x4k2p: endpoints[1].conditions.ready is a string, expected true or false"),
             ("malformed node: its endpoint is in doubt", |world| { drop( world.named(SourceId::Nodes, "worker3")["status"] .as_object_mut() .and_then(|status| status.remove("nodeInfo")), ) }, start, UNKNOWN, Reason::ObservationMalformed, "Node worker3: status.nodeInfo is missing; and 1 more"),
         ]);
     }

@@ -198,7 +198,7 @@ mod tests {
             case("moments = ['start', 'verify']\nrunbook = \"Wait.\\nThen ask.\"", says(Reason::CustomGateFalse, "a"));
         assert_eq!(
             found(&both).expect("a finding").message,
-            "condition not met: http://worker2/taints answers 200; runbook: Wait"
+            "condition not met: http://worker2/taints returns 200; runbook: Wait"
         );
         both.moment = Moment::Verify;
         assert!(

@@ -127,15 +127,15 @@ fn post_check_triggers() {
     #[rustfmt::skip]
     let rows: [(&str, fn(&mut Leader), &str); 18] = [
         ("nothing happened", |_| {}, ""),
-        ("a boot", |l| l.boots("worker2"), "worker2 booted, and no run proved it"),
+        ("a boot", |l| l.boots("worker2"), "worker2 booted and no run verified it"),
         ("power-on", |l| for name in NODES { l.boots(name) }, "every node booted"),
-        ("the first day", |l| for name in NODES { l.node(name)["metadata"]["annotations"] = json!({}) }, "no node was proven yet"),
-        ("a new worker", |l| l.joins("w4"), "first look at w4"),
+        ("the first day", |l| for name in NODES { l.node(name)["metadata"]["annotations"] = json!({}) }, "no node has been verified yet"),
+        ("a new worker", |l| l.joins("w4"), "first check of w4"),
         ("an ignored node", |l| { l.joins("w4"); l.mutate = |c| c.settings.limits.ignore_nodes = vec!["w4".into()] }, ""),
         ("switched off", |l| { l.boots("worker2"); l.mutate = |c| c.settings.monitor.post_check = false }, ""),
         ("a run has the node", |l| { l.boots("worker2"); l.run("Held", 900) }, ""),
         ("the run is about to mark it verified", |l| { l.boots("worker2"); l.run("Succeeded", 1) }, ""),
-        ("a boot long after a run", |l| { l.boots("worker2"); l.run("Succeeded", 900) }, "worker2 booted, and no run proved it"),
+        ("a boot long after a run", |l| { l.boots("worker2"); l.run("Succeeded", 900) }, "worker2 booted and no run verified it"),
         ("Maintenances cannot be read", |l| { l.boots("worker2"); l.mutate = |c| {
             c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
         } }, ""),
@@ -248,7 +248,7 @@ fn path_is_reported_once_when_broken_and_once_when_recovered() {
     );
     assert_eq!(leader.poll_times(3, HEALTHY), "bcc");
     let [broke, healed] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
-    assert!(broke.contains("worker1 does not reach the kubelet of node worker2"), "{broke}");
+    assert!(broke.contains("worker1 cannot open a connection to the kubelet on worker2"), "{broke}");
     assert!(healed.contains("recovered: worker1 -> worker2"), "{healed}");
 }
 

@@ -131,7 +131,7 @@ mod tests {
             ("no kured", good(&[]), true, Ok("pod")),
             ("no action", good(&[]), false, Err("kured is not installed")),
             ("kured queries another server", good(&[daemon_set(other)]), false, Err("kured does not query maint")),
-            ("unreadable", unreadable, true, Err("the DaemonSets could not be read")),
+            ("unreadable", unreadable, true, Err("cannot read DaemonSets")),
         ];
         for (row, daemon_sets, pod, wanted) in rows {
             let facts = facts(daemon_sets);

@@ -203,7 +203,6 @@ fn reports_block(line: &str, name: &str) -> bool {
             "was denied",
             "was not evicted",
             "is blocked",
-            "was recreated on the node",
             "is on the node again",
         ]
         .iter()
@@ -299,7 +298,7 @@ mod tests {
                 "first",
                 never(),
                 vec![],
-                "shop/web-0 is not evicted: it has no controller, so nothing would bring it back, since 2026-11-30T01:00:09Z",
+                "shop/web-0 is not evicted: it has no controller and would not be recreated, since 2026-11-30T01:00:09Z",
             ),
             (
                 "another number",
@@ -317,7 +316,7 @@ mod tests {
                 "another reason",
                 never(),
                 vec![same],
-                "shop/web-0 is not evicted: it has no controller, so nothing would bring it back, since 2026-11-30T01:00:09Z",
+                "shop/web-0 is not evicted: it has no controller and would not be recreated, since 2026-11-30T01:00:09Z",
             ),
             (
                 "no time there",
@@ -337,7 +336,7 @@ mod tests {
                 of(WaitReason::Rescheduled { times: 2, tolerates_cordon: true, until: at(now) }),
                 vec!["shop/web-0 is on the node again after its eviction, since 2026-11-30T01:00:00Z: evicted once"],
                 "shop/web-0 is on the node again after its eviction, since 2026-11-30T01:00:00Z: evicted 2 times, and it \
-                 tolerates the cordon: take that toleration away, scale it down, or leave it here by a rule",
+                 tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule",
             ),
             (
                 "first eviction",
@@ -361,13 +360,13 @@ mod tests {
                 "ending, past its time",
                 of(WaitReason::Terminating { due: at(now), finalizers: vec!["x".into()] }),
                 vec![],
-                "shop/web-0 is ending, due 2026-11-30T01:00:09Z: it has the finalizers x",
+                "shop/web-0 is ending, due 2026-11-30T01:00:09Z: waiting for finalizers (x)",
             ),
             (
                 "stuck",
                 of(WaitReason::Stuck { due: at(now), finalizers: vec!["x".into()], kubelet_unresponsive: false }),
                 vec![],
-                "shop/web-0 is stuck: it should have ended by 2026-11-30T01:00:09Z: it has the finalizers x",
+                "shop/web-0 is stuck terminating, due 2026-11-30T01:00:09Z: waiting for finalizers (x)",
             ),
         ];
         for (row, waiting, before, expected) in rows {

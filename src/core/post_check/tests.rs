@@ -68,8 +68,8 @@ fn healthy_cluster_passes_with_a_message_per_check() {
     assert!(found.summary().is_none() && found.skipped.is_empty());
     for (id, part) in [
         ("nodes-ready", "all 3 nodes are Ready"),
-        ("control-plane", "3 etcd voters are healthy"),
-        ("kubelet-reachability", "all 9 paths from 3 API servers to the kubelets are whole"),
+        ("control-plane", "3 etcd voters healthy"),
+        ("kubelet-reachability", "9 paths from 3 API servers to the kubelets reachable"),
         ("nodes", "3 nodes: worker1, worker2, worker3"),
         ("daemon-sets", "1 DaemonSet Ready on every scheduled node (3 pods)"),
         ("cordons", "0 of 3 nodes cordoned"),
@@ -111,13 +111,13 @@ fn each_fault_is_reported_by_its_check() {
             "API server worker2 (10.0.0.2:6443) is not ready: etcd failed",
         ),
         (
-            "an etcd member is no voter",
+            "an etcd member is not a voter",
             |w| w.named(SourceId::Nodes, "worker3")["status"]["conditions"][4]["status"] = json!("False"),
             AS_IT_IS,
             "control-plane",
             Block,
             Reason::EtcdMemberNotVoter,
-            "etcd member worker3 is no voter",
+            "etcd member worker3 is not a voter",
         ),
         (
             "a tunnel is cut",
@@ -281,7 +281,7 @@ fn each_fault_is_reported_by_its_check() {
             "clocks",
             Unknown,
             Reason::ClockSkew,
-            "our clock is behind: 3 of 3 Ready nodes renewed their Lease in the future, up to 90 s",
+            "maint's clock is behind: the Lease of 3 of 3 Ready nodes was renewed up to 1m30s in the future",
         ),
         (
             "the DaemonSets cannot be read",
@@ -293,7 +293,7 @@ fn each_fault_is_reported_by_its_check() {
             "daemon-sets",
             Unknown,
             Reason::ObservationFailed,
-            "daemon-sets could not be read (forbidden): no",
+            "cannot read daemon-sets (forbidden): no",
         ),
     ];
     for (row, mutate, mutate_case, id, status, reason, message) in rows {
@@ -361,7 +361,7 @@ fn dump_skips_checks_that_need_a_live_cluster() {
     assert_eq!(dump.verdict, Verdict::Clear, "{dump:?}");
     assert_eq!(dump.skipped, [SourceId::ApiServers, SourceId::Matrix]);
     assert_eq!(line(&dump, "kubelet-reachability").reason, Reason::NotAsked);
-    assert!(line(&dump, "control-plane").message.contains("3 etcd voters are healthy"), "{dump:?}");
+    assert!(line(&dump, "control-plane").message.contains("3 etcd voters healthy"), "{dump:?}");
     let live = check(&case, &[], false);
     assert_eq!((live.verdict, live.skipped.len()), (Verdict::Unknown, 0), "{live:?}");
 }

@@ -110,12 +110,12 @@ mod tests {
     #[test]
     fn reports_count_wave_and_blocked_pod() {
         let blocked =
-            "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: which needs 2 healthy pods and has 2";
+            "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: it needs 2 healthy pods and has 2";
         let ending = "shop/web-1 is ending, due 2026-11-30T01:00:50Z";
         let behind =
             |wave: &str| format!("kube-system/dns waits for the pods before it ({wave}), since 2026-11-30T01:00:00Z");
         let (ordinary, ordered) = (behind("ordinary"), behind("ordinary (order 3)"));
-        let stuck = "shop/web-1 is stuck: it should have ended by 2026-11-30T01:00:50Z: it has the finalizers x";
+        let stuck = "shop/web-1 is stuck terminating, due 2026-11-30T01:00:50Z: waiting for finalizers (x)";
         let rows: [(&str, Progress, &str, &str); 7] = [
             ("on the way", progress(12, 3, &[ending]), "9 of 12 pods evicted", ""),
             ("a wave", progress(12, 3, &[ending, &ordinary]), "9 of 12 pods evicted, wave ordinary", ""),
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn key_ignores_minor_changes() {
         let blocked = |since: &str, has: &str| {
-            format!("shop/db-0 is blocked by budget shop/db, since 2026-11-30T{since}Z: which needs 2 and has {has}")
+            format!("shop/db-0 is blocked by budget shop/db, since 2026-11-30T{since}Z: it needs 2 and has {has}")
         };
         let first = progress(100, 60, &[&blocked("01:00:20", "1")]).key();
         assert_eq!(first, progress(100, 51, &[&blocked("01:00:20", "2")]).key(), "numbers");

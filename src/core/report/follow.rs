@@ -226,10 +226,10 @@ mod tests {
     fn wait_reason_is_printed_only_when_it_changes() {
         let mut follow = Follow::from_start(at("01:00:00"));
         let mut run =
-            record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1 s")]);
+            record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1s")]);
         let entries = follow.new_lines(&run, at("01:00:10"));
-        assert_eq!(entries, ["+00:00:10 Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1 s"]);
-        run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeRebuilding", "for 2 s")];
+        assert_eq!(entries, ["+00:00:10 Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1s"]);
+        run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeRebuilding", "for 2s")];
         assert!(follow.new_lines(&run, at("01:00:11")).is_empty(), "only its age changed");
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeFaulted", "lost")];
         assert_eq!(follow.new_lines(&run, at("01:00:12")).len(), 1, "another reason");
@@ -246,7 +246,7 @@ mod tests {
             follow.new_lines(&run, at(time))
         };
         let ending = "shop/web-1 is ending, due 2026-11-30T01:00:50Z";
-        let blocked = "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: which needs 2";
+        let blocked = "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: it needs 2";
         assert!(new_lines(8, &[ending], "01:00:10").is_empty(), "the timeline already shows the start");
         assert!(new_lines(7, &[ending], "01:00:11").is_empty(), "one pod");
         assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+00:00:12 Draining: 2 of 8 pods evicted"]);

@@ -302,7 +302,7 @@ async fn failing_receiver_does_not_delay_others() {
         mark(marked, &outcome.receiver, &outcome.attempt, outcome.at);
     }
     assert_eq!(outbox[0].delivered_to, ["good", "hanging"]);
-    assert_eq!(outbox[0].last_error, "failing: given up, it will never take it: status 410");
+    assert_eq!(outbox[0].last_error, "failing: abandoned, permanently rejected: status 410");
     assert_eq!(outbox[1].delivered_to.len(), 3);
     let names = ["failing", "hanging", "good"].map(str::to_owned);
     assert!(maint_core::report::delivery::is_settled(&outbox, &names, env.clock.now()));

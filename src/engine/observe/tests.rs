@@ -254,7 +254,7 @@ async fn servers_and_matrix_fail_when_nodes_are_unreadable() {
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let facts = observer.observe(&wanted(&[SourceId::ApiServers, SourceId::Matrix])).await;
     for (kind, detail) in [failed(&facts.api_servers), failed(&facts.matrix)] {
-        assert_eq!((kind, detail), (FailureKind::Forbidden, "nodes could not be read: listing nodes: HTTP 403"));
+        assert_eq!((kind, detail), (FailureKind::Forbidden, "cannot read nodes: listing nodes: HTTP 403"));
     }
 }
 
@@ -305,7 +305,7 @@ async fn kured_pods_are_unknown_without_daemon_sets() {
     let odd = json!({"metadata": {"name": "odd", "namespace": "a"}});
     let rows: [(&str, ScriptedResponse, Option<&str>); 3] = [
         ("no kured", page(&[], None), None),
-        ("refused", fail(ReadError::Forbidden("403".into())), Some("could not be read: listing daemonsets: 403")),
+        ("refused", fail(ReadError::Forbidden("403".into())), Some("cannot read the DaemonSets to find kured's pods: listing daemonsets: 403")),
         ("malformed DaemonSet", page(&[odd], None), Some("it may be kured's")),
     ];
     for (row, response, wanted_detail) in rows {
@@ -341,7 +341,7 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
         (
             "refused",
             fail(ReadError::Forbidden("403".into())),
-            Err("pods are could not be read: listing daemonsets: 403"),
+            Err("pods: listing daemonsets: 403"),
         ),
     ];
     for (row, response, wanted_pods) in rows {

@@ -51,7 +51,7 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
         ("maint left objects or metadata behind", !finished || !left),
         ("the cordon does not match the outcome", !finished || end.unschedulable == (end.outcome == "NodeOnHold")),
         (
-            "proven, and did not succeed, or the other way round",
+            "the verified mark does not match the phase",
             !finished || end.verified == (end.phase == "Succeeded"),
         ),
     ];

@@ -245,7 +245,7 @@ pub(super) mod tests {
         ("abandoned with an error", false, |history| {
             history.record("n1", |status| {
                 *status = json!({"outbox": [{"id": "a", "pending": [{"receiver": "mail", "givenUp": true}],
-                    "lastError": "mail: given up after 24 h"}]});
+                    "lastError": "mail: abandoned after 24h"}]});
             });
         }),
         ("not delivered", true, |history| {

@@ -197,7 +197,7 @@ const ROWS: &[Row] = &[
         |w| w.nodes[0]["status"]["nodeInfo"]["bootID"] = json!(7),
         Status::Unknown,
         Reason::ObservationMalformed,
-        "Node worker1: status.nodeInfo.bootID is a number, wanted text",
+        "Node worker1: status.nodeInfo.bootID is a number, expected a string",
     ),
     (
         "malformed",

@@ -149,7 +149,7 @@ fn halt_blocks_at_every_moment() {
             |c| c.facts.config_maps = good(&[halt("true")]),
             Unknown,
             ObservationMalformed,
-            "ConfigMap maint/maint-control: data.halt is no readable halt document: it is no JSON object",
+            "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON object",
         ),
         (
             "failed",
@@ -237,7 +237,7 @@ fn hold_blocks_its_node_at_every_moment() {
             |c| hold(c, "yes"),
             Status::Unknown,
             Reason::ObservationMalformed,
-            "Node worker2: metadata.annotations[maint.dev/hold] is no readable hold document",
+            "Node worker2: metadata.annotations[maint.dev/hold] is not a valid hold document",
         ),
         (
             "nodes failed",
@@ -415,7 +415,7 @@ fn warns_about_unverified_nodes() {
             |c| target(c, with(node("worker2"), "maint.dev/proven", "boot-worker2")),
             Status::Unknown,
             Reason::ObservationMalformed,
-            "Node worker2: metadata.annotations[maint.dev/proven] is no readable proven document",
+            "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document",
         ),
         (
             "reading Maintenances failed",

@@ -260,13 +260,13 @@ fn kureds_lock() {
         c.facts.maintenances = good(&[run("worker3", "Returning")]);
         lock(c, text);
     }
-    const OURS: &str = r#"{"nodeID":"maint:worker3","maint":{"maintenance":"u-1"}}"#;
+    const RUN_LOCK: &str = r#"{"nodeID":"maint:worker3","maint":{"maintenance":"u-1"}}"#;
     let rows: [Row; 18] = [
         (
             "this run's entry",
             |c| {
                 c.run = Some(crate::gates::RunContext { maintenance_uid: "u-1".into(), ..Default::default() });
-                lock(c, OURS);
+                lock(c, RUN_LOCK);
             },
             Status::Pass,
             Reason::Passed,
@@ -274,21 +274,21 @@ fn kureds_lock() {
         ),
         (
             "the entry of a deleted Maintenance",
-            |c| lock(c, OURS),
+            |c| lock(c, RUN_LOCK),
             Block,
             Reason::KuredLockHeldByMaint,
             "a deleted Maintenance holds kured's lock",
         ),
         (
             "single: the entry of a concurrent run",
-            |c| beside(c, OURS),
+            |c| beside(c, RUN_LOCK),
             Block,
             Reason::KuredLockHeldByMaint,
             "Maintenance worker3-1 (node worker3, Returning) holds",
         ),
         (
             "multi: the entry of a concurrent run",
-            |c| beside(c, &format!(r#"{{"maxOwners":2,"locks":[{OURS}]}}"#)),
+            |c| beside(c, &format!(r#"{{"maxOwners":2,"locks":[{RUN_LOCK}]}}"#)),
             Status::Pass,
             Reason::Passed,
             "1 other node",
@@ -375,7 +375,7 @@ fn kureds_lock() {
             |c| lock(c, "held by anna"),
             Status::Unknown,
             Reason::KuredLockUnreadable,
-            "kured's lock on DaemonSet kube-system/kured is no JSON",
+            "kured's lock on DaemonSet kube-system/kured is not valid JSON",
         ),
         (
             "the lock of a second kured",
@@ -491,7 +491,7 @@ fn unreadable_sources() {
             },
             Unknown,
             Reason::ObservationMalformed,
-            "Node worker3: spec.unschedulable is text, wanted true or false",
+            "Node worker3: spec.unschedulable is a string, expected true or false",
         ),
         (
             "stale",

@@ -127,7 +127,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "; every other pair works; making worker3's agent connect again (on k3s: restart k3s-agent there, on a server k3s) is what helped in known cases; maint will not do it",
+            "; all other paths work; try reconnecting worker3's agent (on k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically",
         ),
         (
             "long details are truncated for display only",
@@ -145,12 +145,12 @@ fn start() {
             "API server worker1 has no session to worker3's agent (broken: no tunnel (HTTP 500: xxx",
         ),
         (
-            "a server that came late",
+            "a server that started late",
             &[".xx", "...", "..."],
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "API server worker1 reaches no other node's kubelet by a fresh connection",
+            "API server worker1 cannot open a connection to any other node's kubelet",
         ),
         (
             "flapping paths that fail in this sweep",
@@ -173,7 +173,7 @@ fn start() {
             },
             Block,
             KubeletUnreachable,
-            "no other API server than its own reaches the kubelet of node worker3 by a fresh connection (broken: proxy error from 127.0.0.1:9345",
+            "only the API server on worker3 can open a connection to its kubelet (broken: proxy error from 127.0.0.1:9345",
         ),
         (
             "the older error for a missing session",
@@ -197,7 +197,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "no API server reaches the kubelet of node worker3 by a fresh connection",
+            "no API server can open a connection to the kubelet on worker3",
         ),
         (
             "everything",
@@ -205,7 +205,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "everything at once: the network, TLS or rights between API servers and kubelets are the suspect",
+            "no single node is at fault, so check the network, TLS and permissions between the API servers and the kubelets",
         ),
         (
             "an API server that does not respond: one problem, not three",
@@ -213,7 +213,7 @@ fn start() {
             UNCHANGED,
             Block,
             APIServerUnreachable,
-            "API server worker1 does not answer, so no kubelet is reached through it (worker1:6443, server-down: connection refused); bringing it back is for a person, maint will not do it",
+            "API server worker1 does not respond, so no kubelet is reachable through it (worker1:6443, server-down: connection refused); restore the API server; maint does not fix this automatically",
         ),
         (
             "an unhealthy kubelet",
@@ -221,7 +221,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnhealthy,
-            "the kubelet of node worker3 is reached through API server worker1, worker2, worker3, and does not answer that it is healthy (unhealthy: 500 [-]syncloop failed)",
+            "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does not report healthy (unhealthy: 500 [-]syncloop failed)",
         ),
         (
             "an inconclusive response",
@@ -237,7 +237,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "no API server reaches the kubelet of node worker2",
+            "no API server can open a connection to the kubelet on worker2",
         ),
         (
             "a block wins over an unknown, and both are counted",
@@ -245,7 +245,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "maint will not do it; and 1 more",
+            "maint does not fix this automatically; and 1 more",
         ),
     ];
     check(Moment::Start, &rows);
@@ -395,15 +395,15 @@ fn verify() {
             },
             Block,
             KubeletUnreachable,
-            "maint will not do it",
+            "maint does not fix this automatically",
         ),
         (
-            "the target came late",
+            "the target started late",
             &["...", "x.x", "..."],
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "every other pair works; worker2 came late and its peers never dialled it: restarting k3s on worker2, else k3s or k3s-agent on its peers, one at a time, is what helped in known cases",
+            "all other paths work; worker2 probably started late and its peers never connected to it; try restarting k3s on worker2, then k3s or k3s-agent on its peers, one at a time",
         ),
         (
             "the target's tunnels",
@@ -435,7 +435,7 @@ fn verify() {
             |c| not_ready(c, "worker3"),
             Block,
             KubeletUnreachable,
-            "API server worker2 reaches no other node's kubelet",
+            "API server worker2 cannot open a connection to any other node's kubelet",
         ),
         (
             "unprobed paths of a node that is not Ready",
@@ -451,7 +451,7 @@ fn verify() {
             |c| not_ready(c, "worker2"),
             Block,
             KubeletUnreachable,
-            "no API server reaches the kubelet of node worker2",
+            "no API server can open a connection to the kubelet on worker2",
         ),
         (
             "a path of the target is unknown",
@@ -467,7 +467,7 @@ fn verify() {
             UNCHANGED,
             Block,
             APIServerUnreachable,
-            "API server worker2 does not answer, so no kubelet is reached through it (worker2:6443, ",
+            "API server worker2 does not respond, so no kubelet is reachable through it (worker2:6443, ",
         ),
         (
             "broken before the run and overridden",
@@ -483,7 +483,7 @@ fn verify() {
             |c| c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() }),
             Block,
             KubeletUnreachable,
-            "maint will not do it",
+            "maint does not fix this automatically",
         ),
     ];
     check(Moment::Verify, &rows);
@@ -525,7 +525,7 @@ fn settle_checks_all_paths() {
             |c| not_ready(c, "worker3"),
             Block,
             KubeletUnreachable,
-            "no API server reaches the kubelet of node worker3",
+            "no API server can open a connection to the kubelet on worker3",
         ),
         (
             "broken before the run",
@@ -573,7 +573,7 @@ fn tolerates_failed_workers_below_the_limit() {
             |c| with_workers(c, &["...x.", "...x.", "...x."]),
             Block,
             KubeletUnreachable,
-            "no API server reaches the kubelet of node a4",
+            "no API server can open a connection to the kubelet on a4",
         ),
         (
             "one worker of two",
@@ -595,7 +595,7 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Block,
             KubeletUnreachable,
-            "maint will not do it; and 2 more",
+            "maint does not fix this automatically; and 2 more",
         ),
         (
             "a control-plane node, strictly",
@@ -617,7 +617,7 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Block,
             APIServerUnreachable,
-            "API server worker1 does not answer, so no kubelet is reached through it (worker1:6443, ",
+            "API server worker1 does not respond, so no kubelet is reachable through it (worker1:6443, ",
         ),
         (
             "the target is a worker, strictly",
@@ -688,7 +688,7 @@ fn a_server_outside_the_cluster_has_no_diagonal() {
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
     value.cells[0].diagonal = false;
     let finding = case.evaluate(&GATE);
-    assert!(finding.message.starts_with("API server worker1 reaches no other node's kubelet"), "{}", finding.message);
+    assert!(finding.message.starts_with("API server worker1 cannot open a connection to any other node's kubelet"), "{}", finding.message);
     assert_eq!(finding.evidence.len(), 3);
 }
 

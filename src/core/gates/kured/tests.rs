@@ -132,14 +132,14 @@ fn checks_the_kured_pod_on_the_target() {
             |w| args(w, &["--prometheus-url="]),
             Block,
             KuredNotGated,
-            "kured on worker2 asks nobody before it reboots",
+            "kured on worker2 reboots without querying maint",
         ),
         (
             "the template is right and the process is older",
             |w| pod(w)["spec"]["containers"][0]["args"] = json!(["--period=1m"]),
             Block,
             KuredNotGated,
-            "asks nobody",
+            "reboots without querying maint",
         ),
         (
             "the process is right, whatever the template says",
@@ -155,7 +155,7 @@ fn checks_the_kured_pod_on_the_target() {
             Passed,
             "",
         ),
-        ("a filter", |w| args(w, &["--alert-filter-regexp=maint"]), Block, KuredFilterHidesAnswer, "overlooks our no"),
+        ("a filter", |w| args(w, &["--alert-filter-regexp=maint"]), Block, KuredFilterHidesAnswer, "can ignore maint's denials"),
         (
             "a version that locks before it queries",
             |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"),
@@ -163,7 +163,7 @@ fn checks_the_kured_pod_on_the_target() {
             KuredVersionUnsupported,
             "kured on worker2 is 1.13.1",
         ),
-        ("too slow", |w| args(w, &["--period=1h"]), Block, KuredPeriodTooLong, "asks every 1h only"),
+        ("too slow", |w| args(w, &["--period=1h"]), Block, KuredPeriodTooLong, "queries only every 1h"),
         (
             "outside its own window",
             |w| args(w, &["--start-time=02:00"]),
@@ -171,7 +171,7 @@ fn checks_the_kured_pod_on_the_target() {
             KuredWindowTooNarrow,
             "which opens at 2026-11-30T02:00:00Z",
         ),
-        ("a TTL", |w| args(w, &["--lock-ttl=30m"]), Warn, KuredSettingRisky, "lets others take its lock after 30m"),
+        ("a TTL", |w| args(w, &["--lock-ttl=30m"]), Warn, KuredSettingRisky, "lets its lock expire after 30m"),
         (
             "a block and two warnings",
             |w| args(w, &["--lock-ttl=30m", "--force-reboot", "--prometheus-url="]),
@@ -236,7 +236,7 @@ fn checks_the_lock() {
             "has the wrong format for --concurrency 2: kured will overwrite it",
         ),
         (
-            "two pools freeze each other",
+            "two pools block each other",
             |w| {
                 let mut second = w.named(SourceId::DaemonSets, "kured").clone();
                 second["metadata"]["name"] = json!("kured-gpu");
@@ -245,7 +245,7 @@ fn checks_the_lock() {
             },
             Unknown,
             KuredSettingUnreadable,
-            "run with --concurrency 1 and 2",
+            "use different --concurrency values: 1 and 2",
         ),
         (
             "the entry of another Maintenance",
@@ -455,7 +455,7 @@ fn settle_requires_the_lock_to_be_released() {
             KuredLockHeldByMaint,
             "a deleted Maintenance",
         ),
-        ("garbage", |w| lock(w, "held by anna"), Unknown, KuredLockUnreadable, "is no JSON"),
+        ("garbage", |w| lock(w, "held by anna"), Unknown, KuredLockUnreadable, "is not valid JSON"),
         (
             "under another key",
             |w| {

@@ -125,15 +125,15 @@ pub(super) const PASS_MESSAGE: &str = "3 Longhorn volumes healthy (2 attached)";
 #[test]
 fn remediation_says_whether_and_when_a_volume_recovers() {
     let rows: [(fn(&mut World), &str); 4] = [
-        (|world| world.rebuild("pvc-a", "worker3", 42), "needs the end of the rebuild; heals by itself"),
-        (|world| world.fail("pvc-a", "worker3", 60), "; may heal by itself, the wait ends at 2026-11-30T01:09:01Z"),
-        (|world| world.fail("pvc-a", "worker3", 601), "or a new one built; may heal by itself"),
+        (|world| world.rebuild("pvc-a", "worker3", 42), "needs the rebuild to finish; resolves by itself"),
+        (|world| world.fail("pvc-a", "worker3", 60), "; may resolve by itself (wait ends at 2026-11-30T01:09:01Z)"),
+        (|world| world.fail("pvc-a", "worker3", 601), "to recover or be rebuilt; may resolve by itself"),
         (
             |world| {
                 world.fail("pvc-a", "worker3", 60);
                 world.set("concurrent-replica-rebuild-per-node-limit", "0");
             },
-            "limit above 0; does not heal by itself",
+            "limit above 0; does not resolve by itself",
         ),
     ];
     for (mutate, wanted) in rows {

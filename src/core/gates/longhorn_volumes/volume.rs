@@ -32,7 +32,7 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
 }
 
 fn unrecognized_value(view: &VolumeState<'_, '_>, field: &str, value: &str) -> Problem {
-    let evidence = view.evidence(field, value, "a known word");
+    let evidence = view.evidence(field, value, "a known value");
     let what = format!("has unrecognized {field} `{value}`");
     view.problem(Status::Unknown, Reason::ObservationMalformed, &what, vec![evidence])
 }

@@ -361,7 +361,7 @@ fn unreadable_source_is_unknown() {
             |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Transport, detail: "reset".into(), at: now() },
             Unknown,
             ObservationFailed,
-            "nodes could not be read (transport): reset",
+            "cannot read nodes (transport): reset",
         ),
         (
             "nodes absent",
@@ -375,7 +375,7 @@ fn unreadable_source_is_unknown() {
             |c| c.facts.leases = Observation::NotAsked,
             Unknown,
             Reason::NotAsked,
-            "nothing asked for leases",
+            "no data for leases: not queried",
         ),
         (
             "a malformed condition",
@@ -384,14 +384,14 @@ fn unreadable_source_is_unknown() {
             },
             Unknown,
             Reason::ObservationMalformed,
-            "Node worker3: status.conditions[0].status is `true`, wanted True, False or Unknown",
+            "Node worker3: status.conditions[0].status is `true`, expected True, False or Unknown",
         ),
         (
             "stale",
             |c| c.now = now() + jiff::SignedDuration::from_secs(31),
             Unknown,
             Reason::ObservationStale,
-            "31 s old",
+            "31s old",
         ),
     ];
     check(&BEFORE, &rows);

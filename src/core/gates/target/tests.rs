@@ -178,7 +178,7 @@ fn start() {
             },
             Unknown,
             Reason::ObservationMalformed,
-            "Node worker2: metadata.annotations[maint.dev/owner] is no readable owner document",
+            "Node worker2: metadata.annotations[maint.dev/owner] is not a valid owner document",
         ),
         (
             "a leftover owner annotation",
@@ -199,14 +199,14 @@ fn start() {
             |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Partial, detail: "page 2".into(), at: now() },
             Unknown,
             Reason::ObservationFailed,
-            "nodes could not be read (partial): page 2",
+            "cannot read nodes (partial): page 2",
         ),
         (
             "stale",
             |c| c.now = now() + jiff::SignedDuration::from_secs(31),
             Unknown,
             Reason::ObservationStale,
-            "31 s old",
+            "31s old",
         ),
     ];
     check(Moment::Start, &rows);
@@ -284,7 +284,7 @@ fn cordoned_and_handover() {
             },
             Unknown,
             Reason::ObservationMalformed,
-            "is no readable owner document: missing field `maintenance`",
+            "is not a valid owner document: missing field `maintenance`",
         ),
         ("no run", |c| c.run = None, Unknown, Reason::ObservationFailed, "without a run"),
     ];
@@ -401,7 +401,7 @@ fn verify() {
             |c| c.facts.leases = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() },
             Unknown,
             Reason::ObservationFailed,
-            "leases could not be read (timeout): 5 s",
+            "cannot read leases (timeout): 5 s",
         ),
     ];
     check(Moment::Verify, &rows);

@@ -320,7 +320,7 @@ const UNKNOWN: &[Row] = &[
         handover,
         Status::Unknown,
         Reason::ObservationMalformed,
-        "spec.suspend is text",
+        "spec.suspend is a string",
     ),
 ];
 

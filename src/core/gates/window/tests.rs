@@ -275,14 +275,14 @@ fn evaluates_windows() {
             renewed(case(OPEN), [-61, -300, 0]),
             Unknown,
             ClockSkew,
-            "our clock is behind: 2 of 3 Ready nodes renewed their Lease in the future, up to 300 s",
+            "maint's clock is behind: the Lease of 2 of 3 Ready nodes was renewed up to 5m in the future",
         ),
         (
             "all old, and the nodes are Ready",
             renewed(case(OPEN), [101, 200, 300]),
             Unknown,
             ClockSkew,
-            "our clock is ahead: the newest Lease of a Ready node is 101 s old",
+            "maint's clock is ahead: the newest Lease of a Ready node is 1m41s old",
         ),
         ("one fresh clears it", renewed(case(OPEN), [100, 200, 300]), Pass, Passed, "window"),
         (
@@ -297,7 +297,7 @@ fn evaluates_windows() {
             not_ready(case(OPEN), &NODES),
             Unknown,
             ClockSkew,
-            "whether our clock is right cannot be told: no Ready node renews a Lease",
+            "cannot check maint's clock: no Ready node is renewing its Lease",
         ),
         (
             "a closed window takes precedence over clock skew",
@@ -311,7 +311,7 @@ fn evaluates_windows() {
             Case { moment: Moment::Handover, ..run(renewed(case(OPEN), [200, 200, 200]), Some(60)) },
             Unknown,
             ClockSkew,
-            "our clock is ahead",
+            "maint's clock is ahead",
         ),
         (
             "clock skew in a manual run",

@@ -63,7 +63,7 @@ fn blocks_when_a_pod_would_be_lost() {
             start,
             Status::Block,
             Reason::PodWithoutController,
-            "pod shop/web-a has no controller, so nothing would bring it back; delete it, or let it go: kubectl -n shop annotate pod web-a maint.dev/evict=true",
+            "pod shop/web-a has no controller and would not be recreated; delete it, or allow its eviction: kubectl -n shop annotate pod web-a maint.dev/evict=true",
         ),
         (
             "bare, with eviction allowed",
@@ -101,7 +101,7 @@ fn blocks_when_a_pod_would_be_lost() {
             start,
             Status::Block,
             Reason::PodWithoutController,
-            "belongs to DaemonSet agent, which is gone",
+            "belongs to deleted DaemonSet agent",
         ),
         ("skipped", skipped, start, Status::Pass, Reason::Passed, "no pod on worker2 would be lost"),
         (
@@ -110,7 +110,7 @@ fn blocks_when_a_pod_would_be_lost() {
             by_kured,
             Status::Block,
             Reason::PodSkippedWithKured,
-            "kured would drain it all the same",
+            "but kured would evict it",
         ),
         (
             "pinned",
@@ -121,7 +121,7 @@ fn blocks_when_a_pod_would_be_lost() {
             start,
             Status::Warn,
             Reason::PodPinnedToNode,
-            "shop/web-a may run on this node only",
+            "shop/web-a can run only on this node",
         ),
         (
             "longer than the drain",
@@ -129,7 +129,7 @@ fn blocks_when_a_pod_would_be_lost() {
             start,
             Status::Warn,
             Reason::GraceTooLong,
-            "has 7200 s to end",
+            "has a grace period of 2h",
         ),
     ]);
 }
@@ -254,7 +254,7 @@ fn daemon_sets_come_back() {
             },
             Status::Unknown,
             Reason::ObservationFailed,
-            "target-pods could not be read",
+            "cannot read target-pods",
         ),
         (
             "DaemonSets not requested",
@@ -265,7 +265,7 @@ fn daemon_sets_come_back() {
             },
             Status::Unknown,
             Reason::NotAsked,
-            "nothing asked for daemon-sets",
+            "no data for daemon-sets: not queried",
         ),
     ]);
 }

@@ -236,7 +236,7 @@ const DENIED: &[Row] = &[
     (
         "a halt that cannot be read",
         |c| c.control = json!({"halt": "yes"}),
-        "ConfigMap maint-control: halt is no readable halt document: expected value at line 1 column 1; run \
+        "ConfigMap maint-control: halt is not a valid halt document: expected value at line 1 column 1; run \
          `maint unhalt`",
     ),
     (
@@ -247,7 +247,7 @@ const DENIED: &[Row] = &[
     (
         "a hold that cannot be read",
         |c| c.node["metadata"]["annotations"]["maint.dev/hold"] = json!("yes"),
-        "annotation maint.dev/hold of worker2 is no readable hold document: expected value at line 1 column 1; \
+        "annotation maint.dev/hold of worker2 is not a valid hold document: expected value at line 1 column 1; \
          run `maint release worker2`",
     ),
     ("cancelled", |c| c.record["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}), "worker2: canceled by anna"),

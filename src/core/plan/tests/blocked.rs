@@ -62,8 +62,8 @@ fn check_status_details_and_event_agree() {
     let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
     for part in [
         &since.as_str()["2026-11-30T".len()..],
-        "Node worker2: metadata.annotations[maint.dev/hold] is held by ben, wanted not there, or over",
-        "needs the end of the hold (`maint release NODE`); heals by itself, the wait ends at 2026-12-01T08:00:00Z",
+        "Node worker2: metadata.annotations[maint.dev/hold] is held by ben, expected absent or expired",
+        "needs the hold to end (`maint release NODE`); resolves by itself (wait ends at 2026-12-01T08:00:00Z)",
         "maint explain NodeOnHold",
     ] {
         assert!(rest.contains(part), "no `{part}` in {text}");

@@ -13,7 +13,7 @@ fn outage_is_reported_once_for_any_result() {
         let (slices, from) = (std::mem::take(sim.scene.world.of(SourceId::EndpointSlices)), sim.scene.now);
         sim.advance();
         *sim.scene.world.of(SourceId::EndpointSlices) = slices;
-        let expected = format!("NO DNS for {} s", sim.scene.now.duration_since(from).as_secs());
+        let expected = format!("NO DNS for {}", crate::text::duration(sim.scene.now.duration_since(from).as_secs()));
         event(&mut sim);
         sim.run();
         let text = sim.status().outbox.pop().expect("a message").text;

@@ -109,8 +109,8 @@ fn reports_a_verdict_with_nodes_and_reasons() {
             records: vec![without_dns(started_run("worker2", "01:10:00", "Succeeded", "Proven"))],
             verdict: WindowVerdict::Done,
             message: "nightly-2026-11-30: 1 node maintained and verified (worker2)",
-            lines: &["- worker2 Succeeded Proven in 10m: boot a -> b, matrix 9/9 -> 9/9; NO DNS for 4 s (unknown for \
-                 6 s)"],
+            lines: &["- worker2 Succeeded Proven in 10m: boot a -> b, matrix 9/9 -> 9/9; NO DNS for 4s (unknown for \
+                 6s)"],
         },
         Row {
             name: "held runs first, waiting nodes last",

@@ -70,32 +70,32 @@ async fn classifies_list_errors() {
         ("redirect", || reply(302, &[("location", "/login")], ""), "server", "HTTP 302: ``"),
         ("no response", no_response, "timeout", "no response within 15s"),
         ("refused", refused, "transport", "refused"),
-        ("cut off", || truncated(200, "{\"kind\":\"VolumeList\",\"items\":["), "transport", "HTTP 200, then cut off"),
+        ("cut off", || truncated(200, "{\"kind\":\"VolumeList\",\"items\":["), "transport", "HTTP 200, but the body was interrupted"),
         (
             "not JSON",
             || reply(200, &[], "<html>\u{1b}[31mlogin</html>"),
             "server",
-            "no list (expected value at line 1 column 1): `<html>\\u{1b}[31mlogin</html>`",
+            "invalid response (not a list: expected value at line 1 column 1): `<html>\\u{1b}[31mlogin</html>`",
         ),
         (
             "truncated list with a matching Content-Length",
             || reply(200, &[], "{\"kind\":\"VolumeList\",\"items\":["),
             "server",
-            "no list (EOF",
+            "not a list: EOF",
         ),
         (
             "a single object",
             || answer(200, &json!({"kind": "Volume", "metadata": {"name": "v"}})),
             "server",
-            "a Volume instead of a VolumeList",
+            "expected VolumeList, found Volume)",
         ),
         (
             "another list",
             || answer(200, &json!({"kind": "NodeList", "items": []})),
             "server",
-            "a NodeList instead of a VolumeList",
+            "expected VolumeList, found NodeList",
         ),
-        ("items of another type", || answer(200, &json!({"kind": "VolumeList", "items": {}})), "server", "no list"),
+        ("items of another type", || answer(200, &json!({"kind": "VolumeList", "items": {}})), "server", "not a list"),
     ];
     for (row, reply, category, part) in rows {
         let error = read(&longhorn::Volume::SPEC, reply).await.expect_err(row);

@@ -65,13 +65,13 @@ async fn uses_the_old_token_until_expiry_if_renewal_fails() {
     assert_eq!(*sent.lock().expect("lock"), 2, "a failure is not retried immediately");
     env.clock.sleep(Duration::from_secs(171)).await;
     let error = token.bearer().await.expect_err("29 s before its end").to_string();
-    assert_eq!(error, "no token for service account maint/maint-probe: not allowed: maint may not");
+    assert_eq!(error, "no token for service account maint/maint-probe: forbidden: maint may not");
 }
 
 #[tokio::test(start_paused = true)]
 async fn reports_token_failures_before_the_readyz_timeout() {
     let rows: [(&str, &'static [TokenResponse], &str); 3] = [
-        ("forbidden", &[TokenResponse::Forbidden], "not allowed: maint may not"),
+        ("forbidden", &[TokenResponse::Forbidden], "forbidden: maint may not"),
         ("hang", &[TokenResponse::Hang], "no response within 3s"),
         ("malformed", &[TokenResponse::Malformed], "the response has no status.token"),
     ];

@@ -83,9 +83,9 @@ async fn each_fault_has_its_verdict() {
             "node unknown",
             |_| status(404, "NotFound", "nodes \"c\" not found"),
             CellVerdict::Unknown,
-            "knows no such node",
+            "node not found on this API server",
         ),
-        ("refused, server ready", |_| refused(), CellVerdict::Broken, "while the API server itself is ready"),
+        ("refused, server ready", |_| refused(), CellVerdict::Broken, "although the API server is ready"),
         (
             "unhealthy kubelet",
             |request| {
@@ -128,7 +128,7 @@ async fn a_hanging_path_is_broken_and_backs_off() {
     let matrix = sweep(&prober, &servers, &["b", "c"]).await;
     assert_eq!(verdicts(&matrix), [CellVerdict::Green, CellVerdict::Broken]);
     let cell = matrix.cell("a", "c").expect("asked");
-    assert_eq!(cell.detail, "no answer within 12 s, while the API server itself is ready");
+    assert_eq!(cell.detail, "no response within 12s, although the API server is ready");
     assert_eq!(cell.milliseconds, 12_000);
     assert_eq!(env.clock.instant().duration_since(started), Duration::from_secs(12), "no healthz after a hang");
 
@@ -172,7 +172,7 @@ async fn allows_one_probe_per_cell_and_releases_it_on_cancel() {
     let cell = matrix.cell("a", "c").expect("a cell");
     assert_eq!(
         (cell.verdict, cell.detail.as_str()),
-        (CellVerdict::Unknown, "not asked: an earlier probe of this path is still in progress")
+        (CellVerdict::Unknown, "not probed: an earlier probe of this path is still in progress")
     );
     assert_eq!(fakes.count("nodes/c/"), 1);
 
@@ -261,7 +261,7 @@ async fn a_hanging_row_ends_before_its_results_are_stale() {
     let last = matrix.cell("a", "n199").expect("a cell");
     assert_eq!(
         (last.verdict, last.detail.as_str()),
-        (CellVerdict::Unknown, "not asked: too many probes through this API server are hanging or slow")
+        (CellVerdict::Unknown, "not probed: too many probes through this API server are hanging or slow")
     );
 }
 

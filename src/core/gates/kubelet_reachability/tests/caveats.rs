@@ -27,7 +27,7 @@ fn weak_probe_is_reported_with_every_result() {
         let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
         value.probe = Probe::PodLog;
         let finding = case.evaluate(&GATE);
-        assert!(finding.status == status && finding.message.contains("; probe pod-log is weak: "), "{finding:?}");
+        assert!(finding.status == status && finding.message.contains("; the pod-log probe is weak: "), "{finding:?}");
     }
 }
 

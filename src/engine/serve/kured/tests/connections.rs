@@ -53,7 +53,7 @@ async fn read_response(fixture: &Fixture, stream: &mut TcpStream) -> Option<(u16
 
 async fn send_query(fixture: &Fixture, stream: &mut TcpStream, request: &str) -> (u16, String) {
     stream.write_all(request.as_bytes()).await.expect("sent");
-    let (status, body) = read_response(fixture, stream).await.expect("an answer");
+    let (status, body) = read_response(fixture, stream).await.expect("a response");
     (status, verdict(&Reply { status, body }))
 }
 
@@ -159,7 +159,7 @@ async fn fetch_ignores_redirects_and_limits_the_body() {
     let get = async |path: &str| fetch.get(&format!("http://{address}{path}")).await;
     assert_eq!(get("/alerts").await, Ok((200, b"{}".to_vec())));
     assert_eq!(get("/away").await.map(|(status, _)| status), Ok(307));
-    assert_eq!(get("/large").await, Err("an answer of more than 4 MiB".to_owned()));
+    assert_eq!(get("/large").await, Err("the response exceeds 4 MiB".to_owned()));
     let clock = fixture.env.clock.clone();
     fixture.owner.stop(&clock, Duration::from_secs(5)).await.expect("all ended");
     let refused = get("/alerts").await.expect_err("the port is closed");

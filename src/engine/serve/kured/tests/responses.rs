@@ -11,16 +11,16 @@ async fn a_grant_requires_a_fresh_read() {
     assert_eq!(fixture.query(KURED).await, again);
     fixture.wait_for_rate_limit().await;
     fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = json!({"epoch": 2}));
-    assert_eq!(fixture.query(KURED).await, "maint: worker2: its go was withdrawn");
+    assert_eq!(fixture.query(KURED).await, "maint: worker2: its grant was withdrawn");
     // The grant is valid again, but the cache still holds the refusal.
     fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = Value::Null);
-    assert_eq!(fixture.query(KURED).await, "maint: worker2: its go was withdrawn");
+    assert_eq!(fixture.query(KURED).await, "maint: worker2: its grant was withdrawn");
     fixture.wait_for_rate_limit().await;
     assert_eq!(fixture.query(KURED).await, "go");
     assert_eq!(fixture.fake.reads.load(Ordering::SeqCst), 3);
     // Without a leader, the grant is not renewed.
     fixture.env.clock.sleep(Duration::from_secs(30)).await;
-    assert!(fixture.query(KURED).await.starts_with("maint: worker2: its go ended at "));
+    assert!(fixture.query(KURED).await.starts_with("maint: worker2: its grant expired at "));
 }
 
 #[tokio::test(start_paused = true)]
@@ -76,7 +76,7 @@ async fn an_invalid_node_name_causes_no_read() {
     }
     assert_eq!(fixture.fake.reads.load(Ordering::SeqCst), 0);
     let reply = fixture.handler.respond("worker7", KURED).await;
-    assert_eq!(verdict(&reply), "maint: there is no node worker7: is kured's --node-id the node's name?");
+    assert_eq!(verdict(&reply), "maint: node worker7 not found; kured's --node-id must be the node name");
     assert_eq!((fixture.fake.writes(), fixture.env.tasks.count()), (vec![], 0));
 }
 
@@ -89,9 +89,9 @@ async fn queries_prometheus_only_before_a_grant() {
     let alert = r#"{"metric":{"alertname":"NodeDown","alertstate":"pending"},"value":[1,"1"]}"#;
     let rows: [(&str, Option<Result<(u16, String), String>>, &str); 5] = [
         ("no alerts", Some(vector("")), "go"),
-        ("an alert", Some(vector(alert)), "maint: alerts of Prometheus: NodeDown"),
+        ("an alert", Some(vector(alert)), "maint: active Prometheus alerts: NodeDown"),
         ("refused", Some(Err("refused".to_owned())), "maint: cannot query Prometheus: refused"),
-        ("500", Some(Ok((500, String::new()))), "maint: Prometheus answered 500 without JSON"),
+        ("500", Some(Ok((500, String::new()))), "maint: Prometheus returned HTTP 500 with a body that is not JSON"),
         ("hangs", None, "maint: cannot query Prometheus: no response within 0.5s"),
     ];
     for (row, answer, expected) in rows {

@@ -34,7 +34,7 @@ async fn a_forged_query_creates_no_maintenance() {
         no_record(&fixture, annotated);
         let page = metrics.map(|body| (METRICS.to_owned(), Ok((200, body))));
         fixture.pages.responses.lock().expect("lock").extend(page);
-        assert_eq!(fixture.query(from).await, "maint: worker2 was heard; nothing is planned for it yet", "{row}");
+        assert_eq!(fixture.query(from).await, "maint: reboot request for worker2 received; no run is planned yet", "{row}");
         let expected: Vec<String> = requested.then(|| "wish worker2-0f3c9a1b-1".to_owned()).into_iter().collect();
         assert_eq!(fixture.fake.writes(), expected, "{row}");
     }
@@ -54,7 +54,7 @@ async fn a_forged_query_creates_no_maintenance() {
 async fn records_a_query_only_if_it_adds_information() {
     let fixture = Fixture::simulated();
     fixture.change(|world| world.records[0]["status"]["intent"] = Value::Null);
-    let no = "maint: worker2 is drained, waits for the first question after the cordon";
+    let no = "maint: worker2 is drained and waiting for kured's first query after the cordon";
     fixture.query(KURED).await;
     assert_eq!(fixture.fake.writes(), [format!("asked worker2-1 1 Kured {no}")]);
     // The Maintenance now has the annotation. No further write is needed until the epoch increases.

@@ -141,7 +141,7 @@ pub(super) const DEGRADED: &[Row] = &[
         |w| w.spec("pvc-b")["dataEngine"] = json!("v2"),
         WARN,
         Reason::LonghornDataEngineV2OnTarget,
-        "volume pvc-b (media/pvc-b) uses data engine v2 and is on worker2: rebuilds after reboots have failed there",
+        "volume pvc-b (media/pvc-b) uses data engine v2 on worker2; v2 rebuilds are known to fail after a reboot",
     ),
     (
         "faulted while attached",
@@ -165,10 +165,10 @@ pub(super) const DEGRADED: &[Row] = &[
         "volume pvc-a (media/pvc-a) has 2 of 3 replicas healthy, not healthy: r-worker3 on worker3",
     ),
     (
-        "attached, a replica on a node that Kubernetes does not know",
+        "attached, a replica on a node that no longer exists",
         |w| w.replica("pvc-a", "worker3")["nodeID"] = json!("gone1"),
         BLOCK,
         Reason::LonghornVolumeDegraded,
-        "volume pvc-a (media/pvc-a) has a replica on a node that Kubernetes does not know: r-worker3 on gone1",
+        "volume pvc-a (media/pvc-a) has a replica on a node that no longer exists: r-worker3 on gone1",
     ),
 ];

@@ -161,7 +161,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         |w| w.status("pvc-a")["switchoverState"] = json!("suspending"),
         BLOCK,
         Reason::LonghornVolumeMigrating,
-        "volume pvc-a (media/pvc-a) is switching its engine over (suspending)",
+        "volume pvc-a (media/pvc-a) has an engine switchover in progress (suspending)",
     ),
     (
         "restoring, by condition in the old spelling",
@@ -179,7 +179,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         |w| w.status("pvc-c")["restoreRequired"] = json!(true),
         BLOCK,
         Reason::LonghornVolumeRestoring,
-        "volume pvc-c (media/pvc-c) waits to be restored from a backup",
+        "volume pvc-c (media/pvc-c) is waiting to be restored from a backup",
     ),
     (
         "Standby: restoring right now",
@@ -200,7 +200,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeInTransition,
-        "volume pvc-a (media/pvc-a) is attaching for 300 s",
+        "volume pvc-a (media/pvc-a) has been attaching for 5m",
     ),
     (
         "attaching for too long",
@@ -212,7 +212,7 @@ pub(super) const OPERATIONS: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeInTransition,
-        "volume pvc-a (media/pvc-a) is attaching for 301 s, longer than 300 s: stuck",
+        "volume pvc-a (media/pvc-a) has been attaching for 5m1s and is stuck (limit 5m)",
     ),
     (
         "detaching, since its attachment was deleted",
@@ -222,14 +222,14 @@ pub(super) const OPERATIONS: &[Row] = &[
         },
         BLOCK,
         Reason::LonghornVolumeInTransition,
-        "volume pvc-a (media/pvc-a) is detaching for 400 s, longer than 300 s: stuck",
+        "volume pvc-a (media/pvc-a) has been detaching for 6m40s and is stuck (limit 5m)",
     ),
     (
         "creating",
         |w| w.status("pvc-c")["state"] = json!("creating"),
         BLOCK,
         Reason::LonghornVolumeInTransition,
-        "volume pvc-c (media/pvc-c) is creating for 864000 s, longer than 300 s: stuck",
+        "volume pvc-c (media/pvc-c) has been creating for 10d and is stuck (limit 5m)",
     ),
     (
         "detaching, without a start time",

@@ -195,7 +195,7 @@ pub(super) const DETACHED: &[Row] = &[
         |w| w.replica("pvc-c", "worker3")["nodeID"] = json!("gone1"),
         BLOCK,
         Reason::LonghornDetachedIncomplete,
-        "volume pvc-c (media/pvc-c) has a replica on a node that Kubernetes does not know: r-worker3 on gone1; and 1 \
+        "volume pvc-c (media/pvc-c) has a replica on a node that no longer exists: r-worker3 on gone1; and 1 \
          more",
     ),
     (
