@@ -67,7 +67,7 @@ fn healthy_cluster_passes_with_a_message_per_check() {
     assert_eq!(reported, expected, "one result per enabled check");
     assert!(found.summary().is_none() && found.skipped.is_empty());
     for (id, part) in [
-        ("nodes-ready", "all 3 nodes are Ready"),
+        ("nodes-ready", "3 nodes are Ready"),
         ("control-plane", "3 etcd voters healthy"),
         ("kubelet-reachability", "9 paths from 3 API servers to the kubelets reachable"),
         ("nodes", "3 nodes: worker1, worker2, worker3"),

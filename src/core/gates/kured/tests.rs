@@ -155,13 +155,19 @@ fn checks_the_kured_pod_on_the_target() {
             Passed,
             "",
         ),
-        ("a filter", |w| args(w, &["--alert-filter-regexp=maint"]), Block, KuredFilterHidesAnswer, "can ignore maint's denials"),
+        (
+            "a filter",
+            |w| args(w, &["--alert-filter-regexp=maint"]),
+            Block,
+            KuredFilterHidesAnswer,
+            "can ignore maint's denials",
+        ),
         (
             "a version that locks before it queries",
             |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"),
             Block,
             KuredVersionUnsupported,
-            "kured on worker2 is 1.13.1",
+            "kured on worker2 is version 1.13.1",
         ),
         ("too slow", |w| args(w, &["--period=1h"]), Block, KuredPeriodTooLong, "queries only every 1h"),
         (
