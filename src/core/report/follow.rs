@@ -33,7 +33,7 @@ impl Follow {
         Self { started_at, last, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
     }
 
-    /// The lines since the last call, such as `+00:01:23 Draining: cordoned; evicting pods`.
+    /// The lines since the last call, such as `+1m23s Draining: cordoned; evicting pods`.
     pub fn new_lines(&mut self, record: &Maintenance, now: Timestamp) -> Vec<String> {
         let entries = self.new_entries(record, now).into_iter();
         entries.map(|(at, text)| at.map_or_else(|| text.clone(), |at| format!("{} {text}", self.elapsed(at)))).collect()
@@ -138,7 +138,7 @@ impl Follow {
         }
     }
 
-    /// `+00:01:23`
+    /// `+1m23s`
     fn elapsed(&self, at: Timestamp) -> String {
         format!("+{}", duration(at.duration_since(self.started_at).as_secs()))
     }
@@ -203,7 +203,7 @@ mod tests {
                 entry("2026-11-30T01:01:23Z", "Draining", "cordoned; evicting pods"),
             ];
         });
-        let expected = ["+00:00:00 Pending: requested", "+00:01:23 Draining: cordoned; evicting pods"];
+        let expected = ["+0s Pending: requested", "+1m23s Draining: cordoned; evicting pods"];
         assert_eq!(follow.new_lines(&run, at("01:02:00")), expected);
         assert!(follow.new_lines(&run, at("01:02:01")).is_empty(), "already printed");
     }
@@ -219,16 +219,15 @@ mod tests {
         let status = run.status.as_mut().expect("a status");
         status.timeline.pop();
         status.timeline.push(entry("2026-11-30T01:06:00Z", "Settling", "c"));
-        assert_eq!(follow.new_lines(&run, at("01:06:01")), ["+00:01:00 Settling: c"]);
+        assert_eq!(follow.new_lines(&run, at("01:06:01")), ["+1m Settling: c"]);
     }
 
     #[test]
     fn wait_reason_is_printed_only_when_it_changes() {
         let mut follow = Follow::from_start(at("01:00:00"));
-        let mut run =
-            record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1s")]);
+        let mut run = record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1s")]);
         let entries = follow.new_lines(&run, at("01:00:10"));
-        assert_eq!(entries, ["+00:00:10 Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1s"]);
+        assert_eq!(entries, ["+10 Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1s"]);
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeRebuilding", "for 2s")];
         assert!(follow.new_lines(&run, at("01:00:11")).is_empty(), "only its age changed");
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeFaulted", "lost")];
@@ -249,17 +248,17 @@ mod tests {
         let blocked = "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: it needs 2";
         assert!(new_lines(8, &[ending], "01:00:10").is_empty(), "the timeline already shows the start");
         assert!(new_lines(7, &[ending], "01:00:11").is_empty(), "one pod");
-        assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+00:00:12 Draining: 2 of 8 pods evicted"]);
-        let expected = format!("+00:00:20 Draining: 2 of 8 pods evicted; {blocked}");
+        assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+12 Draining: 2 of 8 pods evicted"]);
+        let expected = format!("+20 Draining: 2 of 8 pods evicted; {blocked}");
         assert_eq!(new_lines(6, &[ending, blocked], "01:00:20"), [expected]);
         assert!(new_lines(5, &[blocked], "01:00:21").is_empty(), "the same pod is blocked");
-        assert_eq!(new_lines(0, &[], "01:00:40"), ["+00:00:40 Draining: 8 of 8 pods evicted"]);
+        assert_eq!(new_lines(0, &[], "01:00:40"), ["+40 Draining: 8 of 8 pods evicted"]);
         let run = record("Draining", |s| {
             s.deadline = Some("2026-11-30T01:30:00Z".into());
             let waiting = vec![blocked.into()];
             s.drain = Some(crate::api::record::DrainRecord { planned: 12, left: 3, waiting, ..Default::default() });
         });
-        let expected = format!("+00:01:00 Draining, 9 of 12 pods evicted, 00:29:00 left: {blocked}");
+        let expected = format!("+1m Draining, 9 of 12 pods evicted, 29m left: {blocked}");
         assert_eq!(follow.live(&run, at("01:01:00")), expected);
     }
 
@@ -287,16 +286,12 @@ mod tests {
         let mut warned = finding("X", "y");
         warned.status = "warn".into();
         let rows = vec![
-            ("no leader", none, "+00:01:00 waiting for a leader to pick up the request"),
-            (
-                "not blocked",
-                record("Pending", |s| s.findings = vec![warned]),
-                "+00:01:00 Pending: evaluating the gates",
-            ),
+            ("no leader", none, "+1m waiting for a leader to pick up the request"),
+            ("not blocked", record("Pending", |s| s.findings = vec![warned]), "+1m Pending: evaluating the gates"),
             (
                 "blocked",
                 record("Pending", |s| s.findings = vec![finding("LonghornVolumeFaulted", "v\u{1b}[2J")]),
-                "+00:01:00 Pending: waiting for longhorn-volumes (LonghornVolumeFaulted): v\\u{1b}[2J",
+                "+1m Pending: waiting for longhorn-volumes (LonghornVolumeFaulted): v\\u{1b}[2J",
             ),
             (
                 "draining",
@@ -304,17 +299,17 @@ mod tests {
                     s.deadline = Some("2026-11-30T01:30:00Z".into());
                     s.drain = Some(crate::api::record::DrainRecord { planned: 12, left: 3, ..Default::default() });
                 }),
-                "+00:01:00 Draining, 9 of 12 pods evicted, 00:29:00 left",
+                "+1m Draining, 9 of 12 pods evicted, 29m left",
             ),
             (
                 "late",
                 record("Returning", |s| s.deadline = Some("2026-11-30T01:00:30Z".into())),
-                "+00:01:00 Returning, deadline 01:00:30Z (passed)",
+                "+1m Returning, deadline 01:00:30Z (passed)",
             ),
             (
                 "halted",
                 record("Acting", |s| s.halted_since = Some("2026-11-30T01:00:30Z".into())),
-                "+00:01:00 Acting, halted until `maint unhalt`",
+                "+1m Acting, halted until `maint unhalt`",
             ),
         ];
         for (row, run, expected) in rows {

@@ -164,7 +164,7 @@ async fn failures_keep_their_kind() {
             "second page",
             vec![page(&[node("a", None)], Some("t1")), fail(forbidden())],
             FailureKind::Partial,
-            "listing nodes: forbidden after 1 objects: HTTP 403: no",
+            "listing nodes: forbidden after 1 object: HTTP 403: no",
         ),
         (
             "gone between pages",
@@ -201,7 +201,7 @@ async fn reads_only_wanted_sources_and_isolates_failures() {
     let sources = [SourceId::Leases, SourceId::LonghornVolumes, SourceId::LonghornSettings];
     let facts = observer.observe(&wanted(&sources)).await;
     let (kind, detail) = failed::<Vec<Item<Lease>>>(&facts.leases);
-    assert_eq!((kind, detail), (FailureKind::Partial, "listing leases in kube-system: timeout after 1 objects: late"));
+    assert_eq!((kind, detail), (FailureKind::Partial, "listing leases in kube-system: timeout after 1 object: late"));
     assert_eq!(failed::<Vec<Item<longhorn::Volume>>>(&facts.longhorn_volumes).0, FailureKind::Timeout);
     assert_eq!(facts.longhorn_settings.known().map(Vec::len), Some(1));
     assert_eq!(facts.longhorn_settings.at(), Some(started), "the instant before the first request");
@@ -305,8 +305,12 @@ async fn kured_pods_are_unknown_without_daemon_sets() {
     let odd = json!({"metadata": {"name": "odd", "namespace": "a"}});
     let rows: [(&str, ScriptedResponse, Option<&str>); 3] = [
         ("no kured", page(&[], None), None),
-        ("refused", fail(ReadError::Forbidden("403".into())), Some("cannot read the DaemonSets to find kured's pods: listing daemonsets: 403")),
-        ("malformed DaemonSet", page(&[odd], None), Some("it may be kured's")),
+        (
+            "refused",
+            fail(ReadError::Forbidden("403".into())),
+            Some("cannot read the DaemonSets to find kured's pods: listing daemonsets: 403"),
+        ),
+        ("malformed DaemonSet", page(&[odd], None), Some("this DaemonSet might be kured's")),
     ];
     for (row, response, wanted_detail) in rows {
         let (env, _owner) = env();
@@ -341,7 +345,7 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
         (
             "refused",
             fail(ReadError::Forbidden("403".into())),
-            Err("pods: listing daemonsets: 403"),
+            Err("cannot read the DaemonSets to find the network agents' pods: listing daemonsets: 403"),
         ),
     ];
     for (row, response, wanted_pods) in rows {

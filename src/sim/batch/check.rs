@@ -50,10 +50,7 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
         ("other nodes were touched", end.others_untouched),
         ("maint left objects or metadata behind", !finished || !left),
         ("the cordon does not match the outcome", !finished || end.unschedulable == (end.outcome == "NodeOnHold")),
-        (
-            "the verified mark does not match the phase",
-            !finished || end.verified == (end.phase == "Succeeded"),
-        ),
+        ("the verified mark does not match the phase", !finished || end.verified == (end.phase == "Succeeded")),
     ];
     rules.into_iter().filter(|(_, holds)| !holds).map(|(failure, _)| failure).collect()
 }
@@ -116,7 +113,7 @@ pub(super) fn plain(result: &SimulationResult) -> Vec<FailedCheck> {
 fn is_caused_by_fault(failure: &str, result: &SimulationResult) -> bool {
     let injected = |kind| result.injected.iter().any(|(_, what)| *what == kind);
     // An unrequested reboot is not part of the run, and the verification mark refers to the previous boot.
-    let boots = failure == "booted twice" || failure.starts_with("proven");
+    let boots = failure == "booted twice" || failure.starts_with("the verified mark");
     // A hold can arrive between the decision to cordon and the cordon, which is then skipped. It can also arrive during
     // a back-out for another reason, and the cordon then stays. maint must report both cases.
     let expected_text =

@@ -175,7 +175,7 @@ fn unreadable_key_event_is_in_the_config_map_namespace() {
     let problem = UnreadableKey { key: "since", problem: "expected value".into(), text: "x".into(), replaced: false };
     let note = unreadable(&problem, "maint", "cm-1", at(0));
     assert_eq!((note.namespace(), note.regarding.uid.as_str(), note.warning), ("maint", "cm-1", true));
-    assert_eq!(note.note, "ConfigMap maint-state: data.since cannot be read: expected value; it was left unchanged");
+    assert_eq!(note.note, "ConfigMap maint-state: cannot read data.since: expected value; it was left unchanged");
     let other = UnreadableKey { text: "y".into(), ..problem };
     assert_ne!(note.name, unreadable(&other, "maint", "cm-1", at(0)).name, "another text is another problem");
 }
