@@ -16,6 +16,7 @@ mod config;
 mod custom;
 mod demo;
 mod deploy;
+mod docs;
 mod doctor;
 mod drain_limit;
 mod explain;

@@ -1,0 +1,212 @@
+//! Checks that the documentation matches the code. `MAINT_BLESS=1` rewrites its generated parts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+
+use maint_core::api::Reason;
+use maint_core::facts::SOURCES;
+use maint_core::gates::{COMMON_REASONS, GATES};
+use maint_sim::invariants::{INVARIANTS, When};
+
+use crate::support::{DUMP, maint, root};
+use crate::tidy::{assert_none, assert_or_bless, files, read_text, relative_path};
+
+const HEADINGS: [&str; 6] =
+    ["## Meaning", "## Impact", "## Diagnosis", "## Mitigation", "## What maint does meanwhile", "## Override"];
+
+#[test]
+fn every_reason_has_a_runbook_with_its_headings() {
+    let mut bad = Vec::new();
+    for reason in Reason::ALL {
+        let Ok(text) = fs::read_to_string(root().join(format!("runbooks/{reason}.md"))) else {
+            bad.push(format!("runbooks/{reason}.md is missing"));
+            continue;
+        };
+        if text.lines().next() != Some(&format!("# {reason}")) {
+            bad.push(format!("runbooks/{reason}.md does not begin with `# {reason}`"));
+        }
+        let found: Vec<&str> = text.lines().filter(|line| line.starts_with("## ")).collect();
+        if found != HEADINGS {
+            bad.push(format!("runbooks/{reason}.md has the headings {found:?}"));
+        }
+    }
+    for name in ["lost-lock", "stuck-drain", "broken-pair", "faulted-volumes-after-address-change", "inert-hpa", "halt"]
+    {
+        let path = root().join(format!("runbooks/operations/{name}.md"));
+        if read_text(&path).lines().filter(|line| line.starts_with("## ")).ne(HEADINGS) {
+            bad.push(format!("{} has other headings", relative_path(&path)));
+        }
+    }
+    assert_none("runbooks", &bad);
+    println!("figure gates.count {} gates", GATES.len());
+    println!("figure reasons.count {} reasons", Reason::ALL.len());
+}
+
+#[test]
+fn every_runbook_has_a_reason() {
+    let bad: Vec<String> = fs::read_dir(root().join("runbooks"))
+        .into_iter()
+        .flatten()
+        .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
+        .filter(|name| !["README.md", "operations", "decisions", "guide", "development"].contains(&name.as_str()))
+        .filter(|name| !Reason::ALL.iter().any(|reason| format!("{reason}.md") == *name))
+        .collect();
+    assert_none("runbooks without a reason", &bad);
+}
+
+#[test]
+fn the_runbook_index_is_up_to_date() {
+    let mut text = String::from(
+        "# Runbooks\n\nThere is one runbook for each reason that maint reports, grouped by gate. `maint explain \
+         REASON` prints it.\nGenerated from the gate table by `MAINT_BLESS=1 cargo test --test it docs`.\n",
+    );
+    let mut listed = BTreeSet::new();
+    let mut section = |title: &str, reasons: &[Reason]| {
+        text.push_str(&format!("\n## {title}\n\n"));
+        for reason in reasons {
+            listed.insert(*reason);
+            text.push_str(&format!("- [{reason}]({reason}.md): {}\n", meaning(*reason)));
+        }
+    };
+    section("Any gate", COMMON_REASONS);
+    for gate in GATES {
+        section(gate.id.as_str(), gate.reasons);
+    }
+    section("Custom gates", maint_core::gates::custom::REASONS);
+    let rest: Vec<Reason> = Reason::ALL.iter().copied().filter(|reason| !listed.contains(reason)).collect();
+    if !rest.is_empty() {
+        text.push_str("\n## Runs\n\n");
+        for reason in rest {
+            text.push_str(&format!("- [{reason}]({reason}.md): {}\n", meaning(reason)));
+        }
+    }
+    for (title, folder) in [("Operations", "operations"), ("Decisions", "decisions")] {
+        let found = files(&format!("runbooks/{folder}"), ".md");
+        if found.is_empty() {
+            continue;
+        }
+        text.push_str(&format!("\n## {title}\n\n"));
+        for path in found {
+            let document = read_text(&path);
+            let heading = document.lines().next().unwrap_or_default().trim_start_matches("# ");
+            let name = path.file_name().expect("a name").to_string_lossy().into_owned();
+            text.push_str(&format!("- [{heading}]({folder}/{name})\n"));
+        }
+    }
+    assert_or_bless(&root().join("runbooks/README.md"), &text);
+}
+
+/// The first sentence of a runbook's Meaning.
+fn meaning(reason: Reason) -> String {
+    let text = fs::read_to_string(root().join(format!("runbooks/{reason}.md"))).unwrap_or_default();
+    let body = text.split_once("## Meaning\n").map_or("", |(_, rest)| rest);
+    let paragraph =
+        body.trim_start().split("\n\n").next().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
+    paragraph.split_once(". ").map_or(paragraph.trim_end_matches('.'), |(sentence, _)| sentence).to_owned()
+}
+
+#[test]
+fn the_guide_shows_the_real_output() {
+    let mut gates = String::from("| gate | checks | default |\n|---|---|---|\n");
+    for gate in GATES {
+        gates.push_str(&format!("| `{}` | {} | {} |\n", gate.id, gate.doc, gate.default_policy));
+    }
+    let run = maint(&["check", "worker1", "--from", DUMP]);
+    let blocked = format!("```\n{}```\n", run.stdout);
+    let help = maint(&["--help"]).stdout;
+    let codes = help.split_once("Exit codes:\n").expect("the help lists the exit codes").1;
+    let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
+    let blocks = [
+        ("gates", "gates", gates),
+        ("checking", "blocked", blocked),
+        ("checking", "exit codes", codes),
+        ("checking", "dump", dump_line()),
+    ];
+    for (page, name, text) in blocks {
+        let path = root().join(format!("runbooks/guide/{page}.md"));
+        assert_or_bless(&path, &fill(&read_text(&path), name, &text));
+    }
+}
+
+#[test]
+fn the_architecture_page_lists_the_invariants() {
+    let mut table = String::from("| Invariant | Checked | Rule |\n|---|---|---|\n");
+    for invariant in INVARIANTS {
+        let when = match invariant.when {
+            When::Always => "always",
+            When::AtRest => "at rest",
+        };
+        table.push_str(&format!("| `{}` | {when} | {} |\n", invariant.name, invariant.description));
+    }
+    let path = root().join("runbooks/development/architecture.md");
+    assert_or_bless(&path, &fill(&read_text(&path), "invariants", &table));
+}
+
+/// The shell command that saves a dump of all sources and the CRDs.
+fn dump_line() -> String {
+    let crds = ("/apis/apiextensions.k8s.io/v1".to_owned(), BTreeSet::from(["customresourcedefinitions"]));
+    let mut groups = BTreeMap::from([crds]);
+    for spec in SOURCES {
+        let base = if spec.group.is_empty() { "/api".to_owned() } else { format!("/apis/{}", spec.group) };
+        groups.entry(format!("{base}/{}", spec.version)).or_default().insert(spec.resource);
+    }
+    let path = |(base, resources): (String, BTreeSet<&str>)| match Vec::from_iter(resources).as_slice() {
+        [only] => format!("{base}/{only}"),
+        several => format!("{base}/{{{}}}", several.join(",")),
+    };
+    let paths = groups.into_iter().map(path).collect::<Vec<_>>().join(" ");
+    format!("```sh\nfor list in {paths}; do kubectl get --raw $list; done > dump.json\n```\n")
+}
+
+#[test]
+fn relative_links_resolve() {
+    let pages = files("", ".md");
+    assert!(pages.len() > 60, "found only {} pages", pages.len());
+    let mut bad = Vec::new();
+    for page in pages {
+        let text = read_text(&page);
+        let folder = page.parent().expect("a folder");
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#', ' ']).next());
+        for link in links.filter(|link| !link.is_empty() && !link.starts_with("http")) {
+            if !folder.join(link).exists() {
+                bad.push(format!("{}: {link}", relative_path(&page)));
+            }
+        }
+    }
+    assert_none("broken links", &bad);
+}
+
+#[test]
+fn decisions_are_numbered_consecutively() {
+    let mut bad = Vec::new();
+    for (index, path) in files("runbooks/decisions", ".md").iter().enumerate() {
+        let name = path.file_name().expect("a name").to_string_lossy().into_owned();
+        let expected = format!("{:04}", index + 1);
+        if name.split('-').next() != Some(expected.as_str()) {
+            bad.push(format!("{name}: expected number {expected}"));
+        }
+        let heading = read_text(path).lines().next().unwrap_or_default().to_owned();
+        if !heading.starts_with(&format!("# {}", name.split('-').next().unwrap_or_default())) {
+            bad.push(format!("{name} has the heading `{heading}`"));
+        }
+    }
+    assert_none("decisions", &bad);
+    // Every `decision NNNN` reference must exist.
+    let known: Vec<String> = files("runbooks/decisions", ".md").iter().map(|path| relative_path(path)).collect();
+    for page in files("", ".md") {
+        for rest in read_text(&page).split("decision ").skip(1) {
+            let number: String = rest.chars().take_while(char::is_ascii_digit).collect();
+            let there = known.iter().any(|path| path.contains(&format!("/{number}-")));
+            assert!(number.len() != 4 || there, "{} names decision {number}", relative_path(&page));
+        }
+    }
+}
+
+/// Puts text between `<!-- NAME -->` and `<!-- end of NAME -->`.
+fn fill(document: &str, name: &str, text: &str) -> String {
+    let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->\n"));
+    let (before, rest) = document.split_once(&begin).unwrap_or_else(|| panic!("the page lacks {begin}"));
+    let (_, after) = rest.split_once(&end).unwrap_or_else(|| panic!("the page lacks {end}"));
+    format!("{before}{begin}{text}{end}{after}")
+}
+
