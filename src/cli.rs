@@ -249,9 +249,7 @@ pub async fn run() -> Exit {
 
 impl Cli {
     /// Validates what clap cannot.
-    ///
-    /// # Errors
-    /// If the subcommand does not support the output format.
+    /// Fails if the subcommand does not support the output format.
     fn checked(mut self) -> Result<Self, clap::Error> {
         if self.common.format == Format::Markdown && !matches!(self.verb, Command::PostCheck(_)) {
             let text = "-o markdown is supported only by post-check; use text or json";
@@ -288,9 +286,7 @@ impl Common {
     }
 
     /// The effective settings: the file or the defaults, with `--namespace` applied.
-    ///
-    /// # Errors
-    /// If the file cannot be read or is invalid. The message lists all errors.
+    /// Fails if the file cannot be read or is invalid. The message lists all errors.
     fn settings(&self) -> anyhow::Result<Settings> {
         let mut settings = match &self.config {
             None => Settings::default(),

@@ -43,9 +43,7 @@ pub struct Requester {
 
 impl Requester {
     /// The user's name, which is never empty.
-    ///
-    /// # Errors
-    /// If `--as` is empty.
+    /// Fails if `--as` is empty.
     pub fn name(&self) -> Result<String, Failure> {
         match &self.person {
             Some(name) if name.trim().is_empty() => Err(Failure::usage("--as must not be empty")),
@@ -130,9 +128,7 @@ pub struct Session {
 
 impl Session {
     /// Connects to the cluster.
-    ///
-    /// # Errors
-    /// If the configuration is invalid or the cluster is unreachable. The message ends with a hint.
+    /// Fails if the configuration is invalid or the cluster is unreachable. The message ends with a hint.
     pub async fn open(common: &Common) -> anyhow::Result<Self> {
         let settings = common.settings()?;
         install_crypto_provider();
@@ -182,9 +178,8 @@ impl Session {
     }
 
     /// Reads one node.
-    ///
-    /// # Errors
-    /// If the node does not exist (a usage error that suggests the nearest name), is malformed, or cannot be read.
+    /// Fails if the node does not exist (a usage error that suggests the nearest name), is malformed, or cannot be
+    /// read.
     pub async fn node(&self, name: &str) -> anyhow::Result<Node> {
         let facts = self.facts(&[SourceId::Nodes]).await;
         let items = match &facts.nodes {
@@ -249,9 +244,7 @@ impl Session {
     }
 
     /// Lists the unfinished Maintenances, or all of them with `include_finished`.
-    ///
-    /// # Errors
-    /// If they cannot be read. If the CRDs are missing, the message shows how to install them.
+    /// Fails if they cannot be read. If the CRDs are missing, the message shows how to install them.
     pub async fn list(&self, include_finished: bool) -> anyhow::Result<Vec<Maintenance>> {
         self.records.list(include_finished).await.map_err(|error| explain(error, Permission::READ))
     }
@@ -284,9 +277,7 @@ impl Session {
     }
 
     /// Reads a Maintenance by name.
-    ///
-    /// # Errors
-    /// If it does not exist (a usage error that suggests the nearest name) or cannot be read.
+    /// Fails if it does not exist (a usage error that suggests the nearest name) or cannot be read.
     pub async fn record(&self, name: &str) -> anyhow::Result<Maintenance> {
         if let Some(record) = self.records.get(name).await.map_err(|error| explain(error, Permission::READ))? {
             return Ok(record);
@@ -384,9 +375,6 @@ pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
 }
 
 /// Warns about objects that were skipped because they are malformed, so that they are not mistaken for absent.
-///
-/// # Errors
-/// If stderr is closed.
 pub fn warn_skipped(malformed: &[String]) -> std::io::Result<()> {
     malformed
         .iter()

@@ -73,9 +73,7 @@ pub struct Dump {
 
 impl Dump {
     /// Reads a file or a directory, for the built-in gates and the given custom gates.
-    ///
-    /// # Errors
-    /// If any file is empty, truncated, not Kubernetes output, inconsistent or over the limits.
+    /// Fails if any file is empty, truncated, not Kubernetes output, inconsistent or over the limits.
     pub fn read(path: &Path, complete: bool, limits: Limits, gates: &[&CustomGate]) -> Result<Self, DumpError> {
         let mut objects = Objects::default();
         let only = |row| Self { objects: Objects::only(row), complete, custom: BTreeMap::new() };
@@ -117,13 +115,11 @@ impl Dump {
 
     /// The newest `renewTime` of all Leases. Kubelets renew every ten seconds, so this approximates the time of the
     /// dump, by the clock that is furthest ahead.
-    #[must_use]
     pub fn newest_lease(&self) -> Option<Timestamp> {
         self.objects.of(SourceId::Leases).iter().filter_map(renew_time).max()
     }
 
     /// Returns the facts that live lists would return for the configured namespaces, observed at `at`.
-    #[must_use]
     pub fn facts(&self, settings: &Settings, at: Timestamp) -> Facts {
         let mut facts = Facts::default();
         facts.fill(&mut Reader { dump: self, settings, at });

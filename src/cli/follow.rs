@@ -94,9 +94,6 @@ impl<'a> Watcher<'a> {
     }
 
     /// Reads the Maintenance and prints what changed.
-    ///
-    /// # Errors
-    /// If stderr is closed.
     pub async fn poll(&mut self) -> std::io::Result<PollResult> {
         let record = match self.session.records.get(&self.name).await {
             Ok(Some(record)) => Box::new(record),
@@ -146,9 +143,6 @@ impl<'a> Watcher<'a> {
     }
 
     /// Prints a line to stderr.
-    ///
-    /// # Errors
-    /// If stderr is closed.
     pub fn print(&mut self, line: &str) -> std::io::Result<()> {
         self.screen.line(line)
     }
@@ -172,9 +166,6 @@ impl<'a> Watcher<'a> {
     }
 
     /// Watches until the run ends. Keeps sending `done` until the API accepts it.
-    ///
-    /// # Errors
-    /// If stderr is closed.
     pub async fn watch(&mut self, mut done: Option<OperatorCommand>) -> std::io::Result<WatchEnd> {
         loop {
             if let Some(command) = &done
@@ -239,9 +230,6 @@ fn status_fingerprint(record: &Maintenance) -> String {
 }
 
 /// Prints the result and returns the exit code. Cancels a run that no leader picked up.
-///
-/// # Errors
-/// If stdout or stderr is closed.
 pub async fn conclude(
     session: &Session,
     common: &Common,

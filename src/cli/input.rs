@@ -57,9 +57,7 @@ impl Input {
 
     /// Reads the sources from the cluster or the dump. With a live cluster and a `node`, reads only that node's pods,
     /// and only its row and column of a large matrix.
-    ///
-    /// # Errors
-    /// If the cluster is unreachable or the dump is invalid.
+    /// Fails if the cluster is unreachable or the dump is invalid.
     pub async fn gather(
         &self,
         common: &Common,

@@ -12,9 +12,7 @@ pub struct Interrupts {
 
 impl Interrupts {
     /// Starts listening.
-    ///
-    /// # Errors
-    /// If the signal handlers cannot be installed.
+    /// Fails if the signal handlers cannot be installed.
     pub fn listen() -> std::io::Result<Self> {
         let signals = Some((signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?));
         Ok(Self {

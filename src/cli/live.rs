@@ -19,9 +19,7 @@ pub struct Live {
 
 impl Live {
     /// Connects to the cluster. Subcommands do this first, so that an unreachable cluster causes a single error.
-    ///
-    /// # Errors
-    /// If there is no usable kubeconfig, or the server does not respond, fails TLS verification or rejects the
+    /// Fails if there is no usable kubeconfig, or the server does not respond, fails TLS verification or rejects the
     /// credentials. The message ends with a hint.
     pub async fn connect(options: &AccessOptions, settings: &Settings) -> anyhow::Result<Self> {
         install_crypto_provider();
@@ -37,19 +35,16 @@ impl Live {
     }
 
     /// The current time.
-    #[must_use]
     pub fn now(&self) -> maint_core::jiff::Timestamp {
         self.clock.now()
     }
 
     /// The clock for ages and waits.
-    #[must_use]
     pub const fn clock(&self) -> &Clock {
         &self.clock
     }
 
     /// The context and server, for messages.
-    #[must_use]
     pub fn source(&self) -> String {
         self.observer.source()
     }

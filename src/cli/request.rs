@@ -92,9 +92,7 @@ impl RequestArgs {
     }
 
     /// Reads the node and its pending Maintenances.
-    ///
-    /// # Errors
-    /// If the node does not exist, or one of its runs is in progress.
+    /// Fails if the node does not exist, or one of its runs is in progress.
     pub async fn load_target(&self, session: &Session) -> anyhow::Result<(Node, Vec<Maintenance>)> {
         let node = session.node(&self.node).await?;
         let active = session.active_of(&self.node).await?;
@@ -110,9 +108,7 @@ impl RequestArgs {
     }
 
     /// Asks the user to confirm, and lists the pending Maintenances that the request replaces.
-    ///
-    /// # Errors
-    /// If the user declines.
+    /// Fails if the user declines.
     pub fn confirm_request(
         &self,
         spec: &MaintenanceSpec,
@@ -123,9 +119,7 @@ impl RequestArgs {
     }
 
     /// Supersedes the node's pending Maintenances and creates the new one. Carries over kured's last query.
-    ///
-    /// # Errors
-    /// If the API server rejects a write.
+    /// Fails if the API server rejects a write.
     pub async fn create(
         &self,
         session: &Session,

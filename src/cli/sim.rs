@@ -46,9 +46,7 @@ pub struct Sim {
 
 impl Sim {
     /// Runs the simulations. Exits with 5 if any fails.
-    ///
-    /// # Errors
-    /// If a runtime cannot be created or the output cannot be written.
+    /// Fails if a runtime cannot be created or the output cannot be written.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
         let last = self.seed.checked_add(self.nights - 1);

@@ -3,9 +3,6 @@
 use maint_core::jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
 /// Parses a duration of at least one second. A day has 24 hours.
-///
-/// # Errors
-/// A message for clap.
 pub fn parse_duration(text: &str) -> Result<SignedDuration, String> {
     let span: Span = text.parse().map_err(|_| "expected a duration such as 90s, 10m or 1h30m".to_owned())?;
     let duration = span
@@ -15,9 +12,6 @@ pub fn parse_duration(text: &str) -> Result<SignedDuration, String> {
 }
 
 /// Parses a timestamp with a time zone offset.
-///
-/// # Errors
-/// A message for clap.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     text.parse().map_err(|_| "expected a time with a zone, such as 2026-12-05T01:00:00Z".to_owned())
 }
@@ -46,9 +40,7 @@ impl std::str::FromStr for Until {
 
 impl Until {
     /// Resolves to a timestamp, truncated to seconds.
-    ///
-    /// # Errors
-    /// If it is not in the future.
+    /// Fails if it is not in the future.
     pub fn instant(self, now: Timestamp) -> Result<Timestamp, String> {
         let at = match self {
             Self::At(at) => at,

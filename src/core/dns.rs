@@ -36,7 +36,6 @@ pub struct DnsTracker {
 
 impl DnsTracker {
     /// Returns the statistics for the status, or `None` before the first poll of a run in flight.
-    #[must_use]
     pub fn record(&self) -> Option<DnsRecord> {
         self.stats.as_ref().map(DnsStats::record)
     }

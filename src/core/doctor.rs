@@ -109,13 +109,11 @@ impl CheckResult {
 }
 
 /// Returns the sources that any family reads.
-#[must_use]
 pub fn sources() -> BTreeSet<SourceId> {
     FAMILIES.iter().flat_map(|family| family.reads.iter().copied()).collect()
 }
 
 /// Runs all families.
-#[must_use]
 pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
     FAMILIES.iter().map(|family| (family, (family.check)(input))).collect()
 }

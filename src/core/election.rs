@@ -201,7 +201,6 @@ struct Tenure {
 impl State {
     /// Creates a candidate. The identity must be unique to this process, so that a restarted process treats its earlier
     /// Lease as another holder's.
-    #[must_use]
     pub fn new(identity: impl Into<String>, limits: LeaseTiming) -> Self {
         Self {
             identity: identity.into(),
@@ -219,20 +218,17 @@ impl State {
     }
 
     /// Returns when leadership expires unless it is renewed. A wake-up is due then.
-    #[must_use]
     pub fn valid_until(&self) -> Option<Duration> {
         self.tenure.map(|tenure| tenure.valid_until)
     }
 
     /// Whether leadership was lost. The state machine then ignores all events.
-    #[must_use]
     pub const fn is_lost(&self) -> bool {
         self.lost
     }
 }
 
 /// Handles one event, and returns the new state and the actions to perform in order.
-#[must_use]
 pub fn step(mut state: State, event: Event) -> (State, Vec<Action>) {
     let Event { at, wall, kind } = event;
     let actions = if state.lost { Vec::new() } else { state.handle(at, wall, kind) };

@@ -188,14 +188,12 @@ pub struct HardStop {
 
 impl GateSpec {
     /// The gate's effective policy under these settings.
-    #[must_use]
     pub fn policy(&self, settings: &Settings) -> Policy {
         settings.gates.get(&self.id).copied().unwrap_or(self.default_policy)
     }
 
     /// Whether the gate is evaluated at this moment. For `gitops` and `alerts`, the configuration must also list the
     /// moment.
-    #[must_use]
     pub fn applies_at(&self, moment: Moment, settings: &Settings) -> bool {
         self.moments.contains(&moment) && (self.options.configured_moments)(settings).contains(&moment)
     }
@@ -208,7 +206,6 @@ impl GateSpec {
 
     /// Evaluates the gate and applies its policy. Returns `None` for policy `off`. Policy `warn` turns a block or an
     /// unknown into a warning.
-    #[must_use]
     pub fn evaluate(&self, input: &GateInput<'_>) -> Option<Finding> {
         (self.policy(input.settings) != Policy::Off).then(|| self.apply_policy(input.settings, (self.check)(input)))
     }
@@ -224,13 +221,11 @@ impl GateSpec {
 /// Returns the definition of a gate.
 ///
 /// A test ensures that every built-in [`GateId`] has one.
-#[must_use]
 pub fn spec_of(id: GateId) -> Option<&'static GateSpec> {
     GATES.iter().find(|gate| gate.id == id)
 }
 
 /// Evaluates the built-in gates of the moment in table order (see [`GateSpec::evaluate`]), then the custom gates.
-#[must_use]
 pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
     let custom = input.settings.custom_at(input.moment).map(|gate| custom::evaluate_gate(gate, input));
     GATES
@@ -242,7 +237,6 @@ pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
 }
 
 /// The sources that the enabled gates of a moment need.
-#[must_use]
 pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
     GATES
         .iter()

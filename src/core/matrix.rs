@@ -26,14 +26,12 @@ crate::api::names! {
 }
 
 /// The extra time that a sweep of this many nodes may take, and by which its result may be older.
-#[must_use]
 pub fn time_allowance(nodes: usize) -> Duration {
     const EACH: Duration = Duration::from_millis(100);
     EACH.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX))
 }
 
 /// What a passing sweep of these API servers does not verify. Shown with every verdict.
-#[must_use]
 pub fn caveats(probe: Probe, servers: &[ApiServer]) -> Vec<String> {
     let weak = (probe == Probe::PodLog).then(|| {
         "the pod-log probe is weak: its results may be minutes old, do not cover kubelet health, and can pass \
@@ -144,13 +142,11 @@ crate::api::names! {
 
 impl Matrix {
     /// Whether the sweep reuses a result from `since` or earlier, and so cannot show that a path stayed reachable.
-    #[must_use]
     pub fn reuses_results_from(&self, since: Timestamp) -> bool {
         self.probe == Probe::PodLog && self.swept_at.as_second() <= since.as_second()
     }
 
     /// Passing cells out of probed cells, such as `8/9`, with a note if the weak probe was used.
-    #[must_use]
     pub fn summary(&self) -> String {
         let green = self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
         let by = if self.probe == Probe::PodLog { " (weak probe pod-log)" } else { "" };
@@ -158,7 +154,6 @@ impl Matrix {
     }
 
     /// The cell of a path, if it was probed.
-    #[must_use]
     pub fn cell(&self, server: &str, node: &str) -> Option<&Cell> {
         self.cells.iter().find(|cell| cell.server == server && cell.node == node)
     }

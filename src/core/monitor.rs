@@ -78,7 +78,6 @@ pub struct MonitorState {
 
 impl MonitorState {
     /// The sources that the next poll must read.
-    #[must_use]
     pub fn required_sources(
         &self,
         reports: &[MaintenanceReport],
@@ -96,7 +95,6 @@ impl MonitorState {
     }
 
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
-    #[must_use]
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
         let causes = causes::find(input, &mut next.outages);

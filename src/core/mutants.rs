@@ -30,13 +30,11 @@ macro_rules! mutants {
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
             /// Its name.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
 
             /// A one-line description of the defect.
-            #[must_use]
             pub const fn about(self) -> &'static str {
                 match self { $(Self::$variant => $about,)* }
             }
@@ -107,7 +105,6 @@ mutants! {
 
 /// Whether this mutant is active.
 #[cfg(not(feature = "planted"))]
-#[must_use]
 pub const fn is(_: Mutant) -> bool {
     false
 }
@@ -131,7 +128,6 @@ mod planting {
     }
 
     /// Whether this mutant is active in this thread.
-    #[must_use]
     pub fn is(bug: Mutant) -> bool {
         PLANTED.get() == Some(bug)
     }

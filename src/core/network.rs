@@ -29,7 +29,6 @@ pub const PLUGINS: &[Plugin] = &[
 ];
 
 /// The plugin that a DaemonSet runs. Matches the selector, or the DaemonSet's own labels if it selects by expressions.
-#[must_use]
 pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
     let labels = if daemon_set.selector.is_empty() { &daemon_set.metadata.labels } else { &daemon_set.selector };
     let has = |plugin: &&Plugin| labels.get(plugin.label.0).is_some_and(|value| value == plugin.label.1);
@@ -37,9 +36,7 @@ pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
 }
 
 /// The distinct selectors of the agent pods.
-///
-/// # Errors
-/// If the DaemonSets are unknown, or if one is malformed, because it could be an agent's.
+/// Fails if the DaemonSets are unknown, or if one is malformed, because it could be an agent's.
 pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>, (FailureKind, String)> {
     PodSelector::of_daemon_sets(daemon_sets, "the network agents'", |one| plugin_of(one).is_some())
 }

@@ -152,7 +152,6 @@ pub struct Step {
 }
 
 /// Decides the next step of a run.
-#[must_use]
 pub fn step(input: &StepInput<'_>) -> Step {
     let mut run = Run::new(input);
     let phase = input.record.phase();

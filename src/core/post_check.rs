@@ -75,7 +75,6 @@ pub struct PostCheck {
 
 impl PostCheck {
     /// The connection error, if the nodes could not be read because the API was unreachable.
-    #[must_use]
     pub fn connection_error(facts: &Facts) -> Option<String> {
         match &facts.nodes {
             Observation::Failed { kind: kind @ (FailureKind::Transport | FailureKind::Timeout), detail, .. } => {
@@ -87,7 +86,6 @@ impl PostCheck {
 
     /// Summarizes the blocking results, as in `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. `None` if there
     /// are none.
-    #[must_use]
     pub fn summary(&self) -> Option<String> {
         let first = self.lines.iter().find(|line| matches!(line.status, Status::Block | Status::Unknown))?;
         let count = |status: Status| self.lines.iter().filter(|line| line.status == status).count();
@@ -154,13 +152,11 @@ fn custom_gates(settings: &Settings) -> impl Iterator<Item = &CustomGate> {
 }
 
 /// The IDs of all checks, in table order.
-#[must_use]
 pub fn ids() -> Vec<&'static str> {
     gates().map(|gate| gate.id.as_str()).chain(EXTRA_CHECKS.iter().map(|check| check.id)).collect()
 }
 
 /// The sources that a post-check reads.
-#[must_use]
 pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     let request = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
     // The list of expected API servers also depends on the ConfigMaps.
@@ -170,7 +166,6 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
 }
 
 /// Runs all checks.
-#[must_use]
 pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
     let settings = effective_settings(request);
     let scope = power_off();

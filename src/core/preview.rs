@@ -48,7 +48,6 @@ pub struct Input<'a> {
 }
 
 /// What a preview needs to read.
-#[must_use]
 pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     let mut sources = sources_of(Moment::Start, settings);
     sources.extend([
@@ -122,7 +121,6 @@ pub enum Drain {
 
 impl Drain {
     /// The verdict of the drain alone.
-    #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Planned(plan) if !plan.never.is_empty() => Verdict::Blocked,
@@ -133,9 +131,7 @@ impl Drain {
 }
 
 /// Builds the preview for one node.
-///
-/// # Errors
-/// If the given scope, or that of the node's pending Maintenance, is not configured.
+/// Fails if the given scope, or that of the node's pending Maintenance, is not configured.
 pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     let records = active_maintenances(input, name);
     // A node should have only one active Maintenance. If it has two, the one in flight takes precedence.

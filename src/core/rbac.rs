@@ -41,7 +41,6 @@ impl Account {
     pub const ALL: &'static [Self] = &[Self::Service, Self::Probe, Self::Viewer, Self::Checker, Self::Operator];
 
     /// The name of the account's roles, and of its service account if it has one.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Service => "maint",
@@ -53,7 +52,6 @@ impl Account {
     }
 
     /// Whether this is one of maint's service accounts. The administrator binds the roles for users.
-    #[must_use]
     pub const fn is_service_account(self) -> bool {
         matches!(self, Self::Service | Self::Probe)
     }
@@ -252,7 +250,6 @@ const OPERATOR: &[Row] = &[
 ];
 
 /// Returns all permissions, in manifest order.
-#[must_use]
 pub fn permissions() -> Vec<Permission> {
     let mut permissions = Vec::new();
     let mut add = |account, component, rows: &[Row]| {
@@ -293,7 +290,6 @@ fn reads() -> Vec<Row> {
 }
 
 /// Returns the roles and bindings of a component as YAML.
-#[must_use]
 pub fn manifest(component: DeployComponent) -> String {
     manifest::text(component)
 }

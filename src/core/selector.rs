@@ -13,7 +13,6 @@ pub struct LabelSelector {
 
 impl LabelSelector {
     /// Whether labels satisfy it. The empty selector matches everything.
-    #[must_use]
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
             && self.expressions.iter().all(|(key, operator, values)| {

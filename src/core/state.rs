@@ -55,7 +55,6 @@ pub struct Decision {
 }
 
 /// Computes the update to `old`, which is empty if the ConfigMap does not exist yet.
-#[must_use]
 pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i64, now: Timestamp) -> Decision {
     let mut change = Change { old, decision: Decision::default() };
     let written = change.read(names::STATE_TERM_KEY, parse_term);
@@ -70,7 +69,6 @@ pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i6
 }
 
 /// Returns the data of the ConfigMap `maint-state`, if it was read and exists.
-#[must_use]
 pub fn data_of<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a BTreeMap<String, String>> {
     let own = |at: &str| at == settings.namespace || at.is_empty();
     let mut maps = facts.config_maps.good();
@@ -80,7 +78,6 @@ pub fn data_of<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a BTreeMap
 
 /// Returns the term of the last writer. The next term must be higher, even if the Lease and all Maintenances were
 /// deleted.
-#[must_use]
 pub fn term_of(facts: &Facts, settings: &Settings) -> Option<i64> {
     parse_term(data_of(facts, settings)?.get(names::STATE_TERM_KEY)?).ok()
 }

@@ -20,7 +20,6 @@ pub(crate) fn excerpt(text: &str) -> String {
 }
 
 /// Makes text from the cluster safe for a terminal by escaping control characters as `\u{..}`.
-#[must_use]
 pub fn sanitize(text: &str) -> String {
     text.chars()
         .flat_map(|c| {
@@ -38,13 +37,11 @@ pub(crate) fn hash(text: &str) -> u64 {
 }
 
 /// `one` if the number is 1, otherwise `many`.
-#[must_use]
 pub fn plural<'a>(number: impl Display, one: &'a str, many: &'a str) -> &'a str {
     if number.to_string() == "1" { one } else { many }
 }
 
 /// A number and a regular noun: `1 pod`, `2 pods`, `3 retries`.
-#[must_use]
 pub fn count(number: impl Display, noun: &str) -> String {
     let many = match noun.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
@@ -55,7 +52,6 @@ pub fn count(number: impl Display, noun: &str) -> String {
 }
 
 /// Seconds in their two largest units, as kubectl prints an age: `45s`, `2m32s`, `3h`, `26d4h`. Negative is `0s`.
-#[must_use]
 pub fn duration(seconds: impl TryInto<u64>) -> String {
     let seconds = seconds.try_into().unwrap_or(0);
     let (large, unit, small, small_unit) = match seconds {
@@ -68,7 +64,6 @@ pub fn duration(seconds: impl TryInto<u64>) -> String {
 }
 
 /// At most `limit` items, and the number of the others: `a, b and 3 more`.
-#[must_use]
 pub fn list(items: impl IntoIterator<Item = impl Display>, limit: usize) -> String {
     let mut items = items.into_iter();
     let shown = items.by_ref().take(limit).map(|item| item.to_string()).collect::<Vec<_>>().join(", ");

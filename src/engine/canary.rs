@@ -57,7 +57,6 @@ pub struct Canary<'a> {
 }
 
 /// Returns the first nameserver in a `resolv.conf`. In a pod, this is the DNS Service or the node-local cache.
-#[must_use]
 pub fn first_nameserver(resolv_conf: &str) -> Option<SocketAddr> {
     let named = resolv_conf.lines().find_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next())?;
     Some(SocketAddr::new(named.parse().ok()?, 53))

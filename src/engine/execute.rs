@@ -52,7 +52,6 @@ pub struct KubeFenced<C = KubeCalls> {
 
 impl KubeFenced {
     /// Creates a writer. The client must have retries disabled.
-    #[must_use]
     pub const fn new(client: kube::Client, clock: Clock, settings: Settings) -> Self {
         Self::with_calls(KubeCalls::new(client, clock), settings)
     }
@@ -60,7 +59,6 @@ impl KubeFenced {
 
 impl<C> KubeFenced<C> {
     /// Creates a writer that uses `calls`.
-    #[must_use]
     pub const fn with_calls(calls: C, settings: Settings) -> Self {
         Self { calls, settings }
     }

@@ -234,7 +234,6 @@ impl LiveObserver {
     }
 
     /// Describes the context and the server for display.
-    #[must_use]
     pub fn source(&self) -> String {
         self.servers.source()
     }

@@ -33,7 +33,6 @@ impl Wanted {
         &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::EndpointSlices, SourceId::ApiServers];
 
     /// Returns the sources together with the sources that they depend on.
-    #[must_use]
     pub fn with_dependencies(&self) -> BTreeSet<SourceId> {
         let mut sources = self.sources.clone();
         if self.needs_probes() {
@@ -51,7 +50,6 @@ impl Wanted {
     }
 
     /// Whether the API servers must be queried at their own addresses.
-    #[must_use]
     pub fn needs_probes(&self) -> bool {
         self.sources.contains(&SourceId::ApiServers) || self.sources.contains(&SourceId::Matrix)
     }
@@ -132,7 +130,6 @@ pub enum ReadError {
 
 impl ReadError {
     /// The failure kind to record in the facts. `None` for [`ReadError::Absent`], which is not a failure.
-    #[must_use]
     pub const fn kind(&self) -> Option<FailureKind> {
         match self {
             Self::Absent => None,
@@ -144,7 +141,6 @@ impl ReadError {
     }
 
     /// The label for metrics and Events.
-    #[must_use]
     pub fn category(&self) -> &'static str {
         self.kind().map_or("absent", FailureKind::as_str)
     }
@@ -186,8 +182,6 @@ pub trait Servers: Send + Sync {
     /// Builds an HTTP/1.1 client for the API server at `host:port`. The client verifies the certificate against
     /// `tls_server_name` if set, otherwise against the address. Each request uses a new connection, because a fresh
     /// dial closes its connection without notice and must not fail on a reused one.
-    ///
-    /// # Errors
-    /// If the address is invalid or the client cannot be built. No request is sent.
+    /// Fails if the address is invalid or the client cannot be built. No request is sent.
     fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Self::Client, ClientError>;
 }

@@ -34,7 +34,6 @@ pub enum Field {
 
 impl Field {
     /// The field's name in the spec.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Resume => "resume",
@@ -70,7 +69,6 @@ pub struct Requests<C = KubeCalls> {
 
 impl Requests {
     /// Creates a client for maint's namespace.
-    #[must_use]
     pub fn new(client: kube::Client, clock: Clock, namespace: String) -> Self {
         Self::with_calls(KubeCalls::new(client, clock.clone()), clock, namespace)
     }
@@ -78,7 +76,6 @@ impl Requests {
 
 impl<C> Requests<C> {
     /// Creates a client for maint's namespace that sends its requests through `calls`.
-    #[must_use]
     pub const fn with_calls(calls: C, clock: Clock, namespace: String) -> Self {
         Self { calls, clock, namespace }
     }

@@ -24,13 +24,11 @@ pub struct Env {
 
 impl Env {
     /// Uses the real clock and a seed from the operating system. Dropping the returned owner ends all tasks.
-    #[must_use]
     pub fn production() -> (Self, TaskOwner) {
         Self::of(Clock::real(), Rng::from_os())
     }
 
     /// Uses a fixed seed and a simulated clock that starts at `start` and follows tokio's paused time.
-    #[must_use]
     pub fn simulated(start: jiff::Timestamp, seed: u64) -> (Self, TaskOwner) {
         Self::of(Clock::simulated(start), Rng::seeded(seed))
     }

@@ -57,19 +57,16 @@ pub struct ObjectKey {
 
 impl ObjectKey {
     /// Creates a key.
-    #[must_use]
     pub fn new(group: &str, resource: &str, namespace: &str, name: &str) -> Self {
         Self { resource: Resource::new(group, resource), namespace: namespace.to_owned(), name: name.to_owned() }
     }
 
     /// The key of a node.
-    #[must_use]
     pub fn node(name: &str) -> Self {
         Self::new("", "nodes", "", name)
     }
 
     /// The key of a pod.
-    #[must_use]
     pub fn pod(namespace: &str, name: &str) -> Self {
         Self::new("", "pods", namespace, name)
     }
@@ -103,7 +100,6 @@ pub struct Context {
 
 impl Context {
     /// The context of a write that is not a dry run.
-    #[must_use]
     pub fn new(now: Timestamp, manager: &str) -> Self {
         Self { now, manager: manager.to_owned(), dry_run: false }
     }
@@ -132,7 +128,6 @@ impl Store {
     pub const DEFAULT_HISTORY_LIMIT: usize = 20_000;
 
     /// An empty store with the namespaces that every cluster has.
-    #[must_use]
     pub fn new(seed: u64, now: Timestamp) -> Self {
         let mut store = Self {
             kinds: Kinds::default(),
@@ -174,7 +169,6 @@ impl Store {
     }
 
     /// The kinds that are served.
-    #[must_use]
     pub const fn kinds(&self) -> &Kinds {
         &self.kinds
     }
@@ -185,19 +179,16 @@ impl Store {
     }
 
     /// The newest revision.
-    #[must_use]
     pub const fn revision(&self) -> u64 {
         self.revision
     }
 
     /// The earliest revision that can still be read or watched from.
-    #[must_use]
     pub const fn oldest(&self) -> u64 {
         self.oldest
     }
 
     /// The current state of an object.
-    #[must_use]
     pub fn object(&self, key: &ObjectKey) -> Option<&Arc<Value>> {
         self.objects.get(&key.resource)?.get(&(key.namespace.clone(), key.name.clone()))
     }
@@ -208,7 +199,6 @@ impl Store {
     }
 
     /// Every object with its key.
-    #[must_use]
     pub fn snapshot(&self) -> BTreeMap<ObjectKey, Arc<Value>> {
         let mut found = BTreeMap::new();
         for (resource, objects) in &self.objects {
@@ -221,7 +211,6 @@ impl Store {
     }
 
     /// The changes after a revision, oldest first. `None` if any of them were compacted.
-    #[must_use]
     pub fn changes_after(&self, revision: u64) -> Option<Vec<Arc<Change>>> {
         if revision < self.oldest {
             return None;

@@ -45,9 +45,7 @@ pub struct Outcome {
 }
 
 /// Runs a simulation on a single-threaded runtime with paused time, optionally rendering its details.
-///
-/// # Errors
-/// If the runtime cannot be created.
+/// Fails if the runtime cannot be created.
 pub fn simulate(transport: Transport, case: &SimulationCase, with_details: bool) -> std::io::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
     Ok(match case.plan() {

@@ -12,20 +12,17 @@ pub struct Clock {
 
 impl Clock {
     /// A clock that shows `start` now. Needs a tokio runtime; paused time makes it virtual.
-    #[must_use]
     pub fn starting_at(start: Timestamp) -> Self {
         Self { start, origin: Instant::now() }
     }
 
     /// The current time.
-    #[must_use]
     pub fn now(&self) -> Timestamp {
         let run = SignedDuration::try_from(self.origin.elapsed()).unwrap_or(SignedDuration::MAX);
         self.start.checked_add(run).unwrap_or(Timestamp::MAX)
     }
 
     /// The instant at which the clock shows `at`, but no earlier than its origin.
-    #[must_use]
     pub fn instant(&self, at: Timestamp) -> Instant {
         let ahead = std::time::Duration::try_from(at.duration_since(self.start)).unwrap_or_default();
         self.origin + ahead
@@ -33,7 +30,6 @@ impl Clock {
 }
 
 /// Monotonic time, for measuring durations.
-#[must_use]
 pub fn monotonic() -> Instant {
     Instant::now()
 }

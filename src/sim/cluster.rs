@@ -156,7 +156,6 @@ pub struct World {
 
 impl World {
     /// Creates a world and schedules the initial events for all objects in the store.
-    #[must_use]
     pub fn new(seed: u64, settings: Settings, store: &Store, now: Timestamp) -> Self {
         let state = State {
             settings,
@@ -197,13 +196,11 @@ impl World {
     }
 
     /// Whether a node is down.
-    #[must_use]
     pub fn is_down(&self, node: &str) -> bool {
         self.state.down.contains(node)
     }
 
     /// When the next event is due.
-    #[must_use]
     pub fn next_due(&self) -> Option<Timestamp> {
         self.queue.keys().next().map(|(at, _)| *at)
     }

@@ -45,9 +45,7 @@ const SEED: u64 = 1;
 /// Receives the demo's output.
 pub trait DemoOutput {
     /// Prints a line.
-    ///
-    /// # Errors
-    /// If the output fails, which ends the demo.
+    /// Fails if the output fails, which ends the demo.
     fn line(&mut self, line: &Line) -> io::Result<()>;
 
     /// Replaces the live status line.
@@ -78,9 +76,7 @@ pub struct Outcome {
 }
 
 /// Builds the demo's runtime: one thread, with virtual time that advances only when all tasks are idle.
-///
-/// # Errors
-/// If the operating system cannot provide the resources.
+/// Fails if the operating system cannot provide the resources.
 pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build()
 }
@@ -98,7 +94,6 @@ impl<'a> Demo<'a> {
     /// Creates a demo that starts at the given time, which must be a full minute. Requires the runtime from
     /// [`runtime`]. With listeners, users can connect, and the cluster's clock catches up with the system clock after
     /// the scenario ends.
-    #[must_use]
     pub fn new(scenario: &'a DemoScenario, start: Timestamp, pace: Pace, listeners: Option<&'a Listeners>) -> Self {
         let mut setup = scenario.simulation.setup(&plan());
         setup.begin = start;
@@ -120,15 +115,12 @@ impl<'a> Demo<'a> {
     }
 
     /// The settings of the service.
-    #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.sim.base.settings
     }
 
     /// Runs the scenario, then keeps the cluster running until [`DemoOutput::finished`] completes.
-    ///
-    /// # Errors
-    /// If the output or a listener fails.
+    /// Fails if the output or a listener fails.
     pub async fn run(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let mut ended = Err(io::Error::other("the simulated cluster stopped before the scenario ended"));
         let script = async { ended = self.narrate(output).await };

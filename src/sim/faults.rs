@@ -107,7 +107,6 @@ impl Chances {
     }
 
     /// The probability of one fault.
-    #[must_use]
     pub fn get(&self, kind: FaultKind) -> u32 {
         self.0.get(&kind).copied().unwrap_or(0)
     }
@@ -140,7 +139,6 @@ impl Default for Faults {
 
 impl Faults {
     /// Creates random faults for these clients.
-    #[must_use]
     pub fn seeded(seed: u64, chances: Chances, clients: &[&str]) -> Self {
         Self {
             random: Random::new(seed),
@@ -188,19 +186,16 @@ impl Faults {
     }
 
     /// The number of writes that a client has sent, including those that never arrived.
-    #[must_use]
     pub fn writes(&self, client: &str) -> u64 {
         self.writes.get(client).copied().unwrap_or(0)
     }
 
     /// How often each kind of fault was hit.
-    #[must_use]
     pub const fn hits(&self) -> &BTreeMap<&'static str, u64> {
         &self.hits
     }
 
     /// How often each [`FaultKind`] was hit.
-    #[must_use]
     pub const fn kinds(&self) -> &BTreeMap<FaultKind, u64> {
         &self.kinds
     }
@@ -248,7 +243,6 @@ impl Faults {
     }
 
     /// The handle that freezes a client, if it has one.
-    #[must_use]
     pub fn pause_of(&self, client: &str) -> Option<Pause> {
         self.pauses.get(client).map(|(pause, _)| pause.clone())
     }

@@ -91,7 +91,6 @@ impl Default for Rules {
 
 impl Rules {
     /// Derives the rules from the settings and the start time of a simulation.
-    #[must_use]
     pub fn of(settings: &Settings, start: Timestamp) -> Self {
         let until = start.saturating_add(HORIZON).unwrap_or(Timestamp::MAX);
         let since = start.saturating_sub(HORIZON).unwrap_or(Timestamp::MIN);
@@ -109,7 +108,6 @@ impl Rules {
     }
 
     /// Whether maint performed a step.
-    #[must_use]
     pub fn is_by_maint(&self, step: &Step) -> bool {
         step.client.starts_with(&self.service_prefix)
     }
@@ -128,7 +126,6 @@ pub struct History {
 
 impl History {
     /// Builds a history from a trace. `initial` is the store's snapshot before the first step.
-    #[must_use]
     pub fn of(initial: Objects, trace: &Trace) -> Self {
         Self { initial, steps: trace.steps().to_vec(), notifications: Vec::new() }
     }
@@ -211,7 +208,6 @@ const fn at_rest(id: &'static str, name: &'static str, description: &'static str
 
 impl Invariant {
     /// Finds an invariant by name.
-    #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         INVARIANTS.iter().find(|invariant| invariant.name == name)
     }
@@ -266,7 +262,6 @@ pub const INVARIANTS: &[Invariant] = &[
 ];
 
 /// The pod UID and time of each eviction request that reached the API server, in order.
-#[must_use]
 pub fn evictions_of(history: &History) -> Vec<(String, jiff::Timestamp)> {
     let arrived = history.steps.iter().filter(|step| views::is_eviction(step) && step.code != 0);
     arrived.filter_map(|step| Some((views::evicted_uid(step)?, step.at))).collect()
@@ -285,13 +280,11 @@ fn check(when: When, rules: &Rules, history: &History) -> Vec<Violation> {
 }
 
 /// Runs the checks that hold at the end of a simulation.
-#[must_use]
 pub fn check_rest(rules: &Rules, history: &History) -> Vec<Violation> {
     check(When::AtRest, rules, history)
 }
 
 /// Runs all checks that hold after every step.
-#[must_use]
 pub fn check_all(rules: &Rules, history: &History) -> Vec<Violation> {
     check(When::Always, rules, history)
 }

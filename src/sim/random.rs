@@ -6,7 +6,6 @@ pub struct Random(u64);
 
 impl Random {
     /// Creates a generator from a seed.
-    #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -65,7 +64,6 @@ impl Random {
 }
 
 /// FNV-1a over bytes, for hashes of traces.
-#[must_use]
 pub fn fnv1a(seed: u64, bytes: &[u8]) -> u64 {
     bytes.iter().fold(seed, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3))
 }

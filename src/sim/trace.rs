@@ -44,7 +44,6 @@ pub struct Step {
 
 impl Step {
     /// A step for a request that has no response yet.
-    #[must_use]
     pub fn of(request: &Request, client: &str, at: Timestamp) -> Self {
         let mut step = Self::act(client, at);
         step.verb = request.verb();
@@ -63,7 +62,6 @@ impl Step {
     }
 
     /// A step without a request.
-    #[must_use]
     pub fn act(client: &str, at: Timestamp) -> Self {
         Self {
             number: 0,
@@ -84,7 +82,6 @@ impl Step {
     }
 
     /// The line of the log: step, time, client, verb, path, code, revisions.
-    #[must_use]
     pub fn line(&self) -> String {
         let revisions = match (self.changes.first(), self.changes.last()) {
             (Some(first), Some(last)) => format!(" {}..{}", first.revision, last.revision),
@@ -141,19 +138,16 @@ impl Trace {
     }
 
     /// The retained steps.
-    #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps
     }
 
     /// Takes the retained steps. The numbering and the hash continue.
-    #[must_use]
     pub fn take(&mut self) -> Vec<Step> {
         std::mem::take(&mut self.steps)
     }
 
     /// The hash over every line and every body.
-    #[must_use]
     pub const fn hash(&self) -> u64 {
         self.hash
     }

@@ -45,7 +45,6 @@ pub struct ApiEndpoints {
 
 impl ApiEndpoints {
     /// Creates endpoints for these API servers, in order. `client` is the name used in the trace and for faults.
-    #[must_use]
     pub fn new(cluster: Arc<Cluster>, client: &'static str, order: Vec<usize>, clock: Clock) -> Self {
         Self { cluster, client, order, rotation: Rotation::default(), clock }
     }

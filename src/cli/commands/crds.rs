@@ -6,9 +6,7 @@ use serde_json::json;
 use crate::cli::{Common, Exit, Output, terminal};
 
 /// Prints the CRDs as two YAML documents, or as one JSON List.
-///
-/// # Errors
-/// If the output cannot be written.
+/// Fails if the output cannot be written.
 pub fn run(common: &Common) -> anyhow::Result<Exit> {
     let crds = api::crds()?;
     match common.output {

@@ -66,9 +66,7 @@ fn scenario_help() -> String {
 
 impl Demo {
     /// Runs the scenario. Exits with 0 if it ends as expected.
-    ///
-    /// # Errors
-    /// If it does not.
+    /// Fails if it does not.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
         let scenario = DemoScenario::named(&self.scenario).context("unknown scenario")?;

@@ -27,9 +27,7 @@ pub struct Doctor {
 
 impl Doctor {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the cluster or the dump cannot be read.
+    /// Fails if the cluster or the dump cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let gathered = self.input.gather(common, &settings, doctor::sources(), None).await?;

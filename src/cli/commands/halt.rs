@@ -41,9 +41,7 @@ enum HaltState {
 
 impl Halt {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If `--until` is in the past, or the API server rejects the write.
+    /// Fails if `--until` is in the past, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         if self.reason.trim().is_empty() {
@@ -75,9 +73,7 @@ impl Halt {
 }
 
 /// Runs `maint unhalt`.
-///
-/// # Errors
-/// If the API server rejects the write.
+/// Fails if the API server rejects the write.
 pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
     let before = current_halt(&session).await;

@@ -18,9 +18,7 @@ pub struct History {
 
 impl History {
     /// Runs the subcommand. Exits with 4 if a malformed Maintenance was skipped.
-    ///
-    /// # Errors
-    /// If the Maintenances cannot be read.
+    /// Fails if the Maintenances cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let (records, malformed) = session.all().await?;

@@ -38,9 +38,7 @@ pub struct Release {
 
 impl Hold {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the node does not exist, `--until` is in the past, or the API server rejects the write.
+    /// Fails if the node does not exist, `--until` is in the past, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         if self.reason.trim().is_empty() {
@@ -71,9 +69,7 @@ impl Hold {
 
 impl Release {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the node does not exist, or the API server rejects the write.
+    /// Fails if the node does not exist, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let node = session.node(&self.node).await?;

@@ -70,9 +70,7 @@ pub struct Release {
 
 impl Lock {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the lock cannot be read or changed.
+    /// Fails if the lock cannot be read or changed.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         match self {
             Self::Show(show) => show.run(common).await,

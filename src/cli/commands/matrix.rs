@@ -58,9 +58,7 @@ pub struct Matrix {
 
 impl Matrix {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the cluster is unreachable or the node does not exist.
+    /// Fails if the cluster is unreachable or the node does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let live = Live::connect(&common.access(), &settings).await?;

@@ -54,9 +54,7 @@ pub struct Cancel {
 
 impl Done {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the run does not exist or is not waiting for `done`.
+    /// Fails if the run does not exist or is not waiting for `done`.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open(common).await?;
@@ -71,9 +69,7 @@ impl Done {
 
 impl Resume {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the run does not exist or is not Held.
+    /// Fails if the run does not exist or is not Held.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         self.run_in(&session, common, Interrupts::listen).await
@@ -105,9 +101,7 @@ impl Resume {
 
 impl Cancel {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the run does not exist or cannot be cancelled.
+    /// Fails if the run does not exist or cannot be cancelled.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open(common).await?;

@@ -48,9 +48,7 @@ pub struct Plan {
 
 impl Plan {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the cluster or the dump cannot be read, or the node or scope does not exist.
+    /// Fails if the cluster or the dump cannot be read, or the node or scope does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         if let Some(scope) = &self.scope {

@@ -70,9 +70,7 @@ fn parse_duration_or_zero(text: &str) -> Result<Duration, String> {
 
 impl PostCheck {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the cluster or the dump cannot be read, or no API server responds in time.
+    /// Fails if the cluster or the dump cannot be read, or no API server responds in time.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         if !self.input.is_live() {

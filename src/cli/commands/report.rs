@@ -28,9 +28,7 @@ pub struct Report {
 impl Report {
     /// Runs the subcommand. Exits with 3 if something is broken, 4 if the verdict is unknown, and 5 if a run needs
     /// manual intervention.
-    ///
-    /// # Errors
-    /// If the report does not exist or the reports cannot be read.
+    /// Fails if the report does not exist or the reports cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let (reports, malformed) = session.reports().await?;

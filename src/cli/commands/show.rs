@@ -15,9 +15,7 @@ pub struct Show {
 
 impl Show {
     /// Runs the subcommand.
-    ///
-    /// # Errors
-    /// If the Maintenance does not exist or cannot be read.
+    /// Fails if the Maintenance does not exist or cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let record = session.record(&self.name).await?;

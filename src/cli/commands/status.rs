@@ -12,9 +12,7 @@ use crate::cli::{Common, Exit, Output, terminal};
 
 /// Runs the subcommand. Exits with 3 if a post-check failed or a path is broken, 4 if a part could not be read, and 5
 /// if a run is Held.
-///
-/// # Errors
-/// If the cluster is unreachable or maint's CRDs are not installed.
+/// Fails if the cluster is unreachable or maint's CRDs are not installed.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
     let (facts, lease, listed) = tokio::join!(

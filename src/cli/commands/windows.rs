@@ -16,9 +16,7 @@ pub struct Windows {
 
 impl Windows {
     /// Runs the subcommand. Exits with 0 whether or not a window is open.
-    ///
-    /// # Errors
-    /// If the configuration cannot be read.
+    /// Fails if the configuration cannot be read.
     pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let (now, clock) = self.at.map_or_else(|| (machine_clock(), Clock::Machine), |at| (at, Clock::Given));

@@ -48,7 +48,6 @@ maint_core::api::names! {
 
 impl Clock {
     /// A description for users.
-    #[must_use]
     pub const fn describe(self) -> &'static str {
         match self {
             Self::Machine => "local clock",
@@ -109,7 +108,6 @@ pub struct SkippedSource {
 
 impl CheckReport {
     /// Builds the report from each node's findings.
-    #[must_use]
     pub fn new(
         generated_at: Timestamp,
         now: Timestamp,

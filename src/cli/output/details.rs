@@ -38,7 +38,6 @@ pub struct RunDocument {
 
 impl RunDocument {
     /// Builds the document for a Maintenance.
-    #[must_use]
     pub fn new(record: &Maintenance, now: Timestamp) -> Self {
         let mut metadata = record.metadata.clone();
         metadata.managed_fields = None;
@@ -55,7 +54,6 @@ impl RunDocument {
 }
 
 /// Renders the verdict line: mark, name, phase, outcome, age and message.
-#[must_use]
 pub fn verdict(record: &Maintenance, style: Style, now: Timestamp) -> String {
     let status = severity_of(record);
     format!("{} {}", style.mark(status), style.status(status, &line(record, now)))
@@ -95,7 +93,6 @@ fn severity_of(record: &Maintenance) -> Status {
 }
 
 /// Renders all details of a Maintenance.
-#[must_use]
 pub fn details(record: &Maintenance, style: Style, now: Timestamp) -> String {
     let mut text = verdict(record, style, now);
     let spec = &record.spec;

@@ -73,7 +73,6 @@ impl From<CheckResult> for FindingReport {
 
 impl DoctorReport {
     /// Builds the report from each family's findings.
-    #[must_use]
     pub fn new(
         generated_at: Timestamp,
         now: Timestamp,
@@ -111,7 +110,6 @@ impl DoctorReport {
 }
 
 /// Renders the report as text.
-#[must_use]
 pub fn doctor(report: &DoctorReport, style: Style) -> String {
     let mut text = format!("{}\n", headline(report, style));
     let now = report.now.strftime("%Y-%m-%dT%H:%M:%SZ");

@@ -52,7 +52,6 @@ pub struct HistoryEntry {
 
 impl History {
     /// The newest `limit` Maintenances, optionally of one node only.
-    #[must_use]
     pub fn new(records: &[Maintenance], node: Option<&str>, limit: usize, now: Timestamp) -> Self {
         let mut expected: Vec<&Maintenance> =
             records.iter().filter(|record| node.is_none_or(|node| record.spec.node_name == node)).collect();
@@ -97,7 +96,6 @@ impl HistoryEntry {
 }
 
 /// The history as text.
-#[must_use]
 pub fn history(report: &History) -> String {
     if report.items.is_empty() {
         return "no maintenances found\n".to_owned();

@@ -82,7 +82,6 @@ pub struct HolderReport {
 
 impl LockReport {
     /// Builds the report.
-    #[must_use]
     pub fn new(
         generated_at: Timestamp,
         now: Timestamp,
@@ -126,7 +125,6 @@ impl From<Holder> for HolderReport {
 }
 
 /// Renders the report as text.
-#[must_use]
 pub fn lock(report: &LockReport, style: Style) -> String {
     if report.locks.is_empty() {
         return "kured is not installed, and no lock was found\n".to_owned();

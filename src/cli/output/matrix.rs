@@ -33,7 +33,6 @@ maint_core::api::names! {
 
 impl MatrixVerdict {
     /// The CLI exit code: 0 healthy, 3 broken, 4 unknown.
-    #[must_use]
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::Healthy => 0,
@@ -147,7 +146,6 @@ const MAX_PATH_LINES: usize = 30;
 
 impl MatrixReport {
     /// Builds the report.
-    #[must_use]
     pub fn new(sweeps: &Sweeps<'_>, source: String, generated_at: Timestamp) -> Self {
         let mut problems = Vec::new();
         let servers = known(sweeps.api_servers, "the expected API servers", &mut problems);
@@ -299,7 +297,6 @@ fn verdict(counts: &CellCounts, servers: &[ApiServer], problems: &[String], was_
 
 /// The changes between two sweeps, one per line: `s1 -> s2 was green, is now broken: detail`. Lists at most
 /// `MAX_PATH_LINES`.
-#[must_use]
 pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
     let old: BTreeMap<(&str, &str), CellVerdict> =
         before.cells.iter().map(|cell| ((cell.server.as_str(), cell.node.as_str()), cell.verdict)).collect();

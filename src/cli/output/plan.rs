@@ -36,7 +36,6 @@ pub struct PlanHeader {
 
 impl PlanHeader {
     /// Creates the header. The report that embeds it sets `kind`.
-    #[must_use]
     pub fn new(
         generated_at: Timestamp,
         now: Timestamp,
@@ -117,7 +116,6 @@ pub struct GatesReport {
 
 impl PlanReport {
     /// Builds the report. `command` is the command that shows all findings.
-    #[must_use]
     pub fn new(head: PlanHeader, preview: Preview, command: String, expected_duration_seconds: i64) -> Self {
         let (status, message) = headline(&preview);
         // No `..`, so that a new field causes a compile error here.
@@ -237,7 +235,6 @@ pub struct DrainSummary {
 
 impl PlanOrderReport {
     /// Builds the report from the candidates and their previews, which must be in the same order.
-    #[must_use]
     pub fn new(
         head: PlanHeader,
         candidates: Candidates,

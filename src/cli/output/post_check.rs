@@ -97,7 +97,6 @@ const fn is_passing(status: Status) -> bool {
 
 impl PostCheckReport {
     /// Builds the report from the last poll.
-    #[must_use]
     pub fn new(
         check: PostCheck,
         source: Origin,
@@ -189,7 +188,6 @@ impl PostCheckReport {
 const NOTHING_DONE: &str = "maint only reports problems; nothing was restarted, uncordoned or written";
 
 /// Renders the report as text.
-#[must_use]
 pub fn post_check(report: &PostCheckReport, style: Style) -> String {
     let (status, label, summary) = report.headline();
     let mut text = String::new();
@@ -244,7 +242,6 @@ fn timing(line: &LineReport, now: Timestamp) -> String {
 }
 
 /// Renders the report as Markdown, for a ticket or a chat.
-#[must_use]
 pub fn post_check_markdown(report: &PostCheckReport) -> String {
     let (_, label, summary) = report.headline();
     let mut text = String::new();

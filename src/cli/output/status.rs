@@ -143,7 +143,6 @@ pub struct RunRow {
 
 impl StatusReport {
     /// Builds the report.
-    #[must_use]
     pub fn new(input: &StatusInput<'_>, now: Timestamp) -> Self {
         let mut unread = Vec::new();
         let halt = halt(input, now, &mut unread);
@@ -313,7 +312,6 @@ fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
 }
 
 /// Renders the report as text, starting with the verdict.
-#[must_use]
 pub fn status(report: &StatusReport, style: Style) -> String {
     let mut text = String::new();
     let now = report.generated_at;

@@ -26,7 +26,6 @@ impl Style {
     pub const PLAIN: Self = Self { glyphs: Glyphs::Unicode, color: false };
 
     /// Returns the mark of a status, colored and padded to [`Self::mark_width`].
-    #[must_use]
     pub fn mark(self, status: Status) -> String {
         let (unicode, ascii) = match status {
             Status::Pass => ("√", "OK   "),
@@ -40,7 +39,6 @@ impl Style {
     }
 
     /// Returns the width of a mark in columns.
-    #[must_use]
     pub const fn mark_width(self) -> usize {
         match self.glyphs {
             Glyphs::Unicode => 1,
@@ -49,7 +47,6 @@ impl Style {
     }
 
     /// Colors text by status: pass is green, warn yellow, block red, unknown magenta, and not applicable dim.
-    #[must_use]
     pub fn status(self, status: Status, text: &str) -> String {
         let style = match status {
             Status::Pass => AnsiColor::Green.on_default(),
@@ -64,7 +61,6 @@ impl Style {
     }
 
     /// Dims secondary text.
-    #[must_use]
     pub fn dim(self, text: &str) -> String {
         self.status(Status::NotApplicable, text)
     }

@@ -3,7 +3,6 @@
 use unicode_width::UnicodeWidthStr as _;
 
 /// Formats rows as aligned columns, each preceded by two spaces. The last column is not padded.
-#[must_use]
 pub(super) fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.width()).max();

@@ -20,7 +20,6 @@ const MAX_NAMES_PER_LINE: usize = 5;
 const EVIDENCE_LINES: usize = 5;
 
 /// Renders a check report as text.
-#[must_use]
 pub fn check(report: &CheckReport, style: Style) -> String {
     let mut text = String::new();
     let view = CheckRenderer { report, style };
@@ -33,7 +32,6 @@ pub fn check(report: &CheckReport, style: Style) -> String {
 }
 
 /// Formats an age and its start time as `7m12s (01:23:45Z)`. The date is included from an age of one day.
-#[must_use]
 pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.duration_since(since).as_secs();
     let clock = since.strftime("%H:%M:%SZ");

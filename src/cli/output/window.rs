@@ -35,7 +35,6 @@ pub struct ReportDocument {
 
 impl ReportDocument {
     /// Builds the document for a report.
-    #[must_use]
     pub fn new(report: &MaintenanceReport, now: Timestamp) -> Self {
         let mut metadata = report.metadata.clone();
         metadata.managed_fields = None;
@@ -61,7 +60,6 @@ fn severity_of(verdict: &str) -> Status {
 }
 
 /// Renders the report as text.
-#[must_use]
 pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
     if maint_core::monitor::is_monitor_report(report) {
         return super::monitor::text(report, style, now);

@@ -88,7 +88,6 @@ pub struct OccurrenceReport {
 
 impl WindowsReport {
     /// Evaluates the configured windows at `now`.
-    #[must_use]
     pub fn new(settings: &Settings, now: Timestamp, clock: Clock) -> Self {
         let expected = SignedDuration::from_secs(settings.expected_duration_seconds);
         let all = &settings.windows;
@@ -176,7 +175,6 @@ impl OccurrenceReport {
 }
 
 /// Renders the report as text.
-#[must_use]
 pub fn windows(report: &WindowsReport, style: Style) -> String {
     let (status, verdict) = report.verdict();
     let mut text = format!("{} {}\n", style.mark(status), style.status(status, &verdict));

@@ -59,9 +59,7 @@ pub struct BatchResults {
 
 impl Batch {
     /// Runs all simulations.
-    ///
-    /// # Errors
-    /// If a runtime cannot be created or the output cannot be written.
+    /// Fails if a runtime cannot be created or the output cannot be written.
     pub async fn run(&self) -> anyhow::Result<BatchResults> {
         let (sender, mut receiver) = mpsc::channel(CHANNEL_CAPACITY);
         let (next, stop) = (Arc::new(AtomicU64::new(self.first)), Arc::new(AtomicBool::new(false)));
@@ -139,9 +137,7 @@ impl BatchResults {
     }
 
     /// Shrinks the first few failed simulations.
-    ///
-    /// # Errors
-    /// If a runtime cannot be created.
+    /// Fails if a runtime cannot be created.
     pub async fn shrink(&mut self, transport: Transport) -> anyhow::Result<()> {
         let first: Vec<Outcome> = self.tally.failed.values().take(MAX_SHRUNK).cloned().collect();
         for bad in first {

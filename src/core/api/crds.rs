@@ -7,9 +7,7 @@ use super::record::{Maintenance, MaintenanceReport};
 use super::{Action, Strategy, Trigger};
 
 /// Returns both CRDs, ready to apply.
-///
-/// # Errors
-/// If a generated schema cannot be serialized as JSON.
+/// Fails if a generated schema cannot be serialized as JSON.
 pub fn crds() -> Result<Vec<Value>, serde_json::Error> {
     let mut maintenance = serde_json::to_value(Maintenance::crd())?;
     let report = serde_json::to_value(MaintenanceReport::crd())?;

@@ -30,7 +30,6 @@ impl InternedName {
     }
 
     /// Returns the name.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         self.0
     }
@@ -51,7 +50,6 @@ pub struct CustomId(InternedName);
 
 impl CustomId {
     /// Returns `None` if the text is not a valid custom gate ID.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9'));
         let fits = text.len() <= 63 && text.strip_prefix("custom-")?.split('-').all(plain);
@@ -59,7 +57,6 @@ impl CustomId {
     }
 
     /// Returns the serialized ID.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         self.0.as_str()
     }

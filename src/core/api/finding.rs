@@ -65,7 +65,6 @@ impl From<&Evidence> for EvidenceRecord {
 
 impl FindingRecord {
     /// Whether the status is `block` or `unknown`.
-    #[must_use]
     pub fn blocks(&self) -> bool {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
@@ -105,7 +104,6 @@ impl Finding {
 
     /// Whether this finding blocks a run. Findings of a gate with policy `warn` never do, because their status has
     /// already been lowered.
-    #[must_use]
     pub fn blocks(&self) -> bool {
         mutant!(UnknownPasses if self.status == Status::Unknown => return false);
         matches!(self.status, Status::Block | Status::Unknown)

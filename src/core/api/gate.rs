@@ -44,7 +44,6 @@ macro_rules! names {
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
             /// Returns the serialized name.
-            #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* $(Self::$open(name) => name.as_str(),)? }
             }

@@ -28,7 +28,6 @@ impl<T: Copy + FromStr> Lenient<T> {
     }
 
     /// Whether the value is not set.
-    #[must_use]
     pub const fn is_empty(&self) -> bool {
         matches!(self, Self::Unknown(text) if text.is_empty())
     }
@@ -36,7 +35,6 @@ impl<T: Copy + FromStr> Lenient<T> {
 
 impl<T: Copy + Into<&'static str>> Lenient<T> {
     /// The stored text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
             Self::Known(value) => (*value).into(),
@@ -47,7 +45,6 @@ impl<T: Copy + Into<&'static str>> Lenient<T> {
 
 impl Lenient<Phase> {
     /// The phase that maint acts on: Pending if none is set, and Held if it is unknown.
-    #[must_use]
     pub fn effective(&self) -> Phase {
         if self.is_empty() { Phase::Pending } else { self.get().unwrap_or(Phase::Held) }
     }

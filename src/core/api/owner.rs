@@ -104,17 +104,12 @@ pub trait Document: DeserializeOwned {
     const KIND: &'static str;
 
     /// Checks what serde cannot, such as an empty UID.
-    ///
-    /// # Errors
-    /// A description of the problem.
     fn validate(&self) -> Result<(), String> {
         Ok(())
     }
 
     /// Parses and validates the document.
-    ///
-    /// # Errors
-    /// If the text is not a JSON object with the expected fields.
+    /// Fails if the text is not a JSON object with the expected fields.
     fn parse(text: &str) -> Result<Self, UnreadableDocument> {
         let unreadable = |problem: String| UnreadableDocument { kind: Self::KIND, problem };
         let value: serde_json::Value = serde_json::from_str(text).map_err(|error| unreadable(error.to_string()))?;
@@ -167,7 +162,6 @@ impl Document for LastQuery {
 }
 
 /// Whether `until` has been reached. `None` never expires.
-#[must_use]
 pub fn is_expired(until: Option<Timestamp>, now: Timestamp) -> bool {
     until.is_some_and(|until| now >= until)
 }

@@ -36,19 +36,16 @@ names! {
 
 impl Phase {
     /// Whether the run has ended.
-    #[must_use]
     pub const fn is_terminal(self) -> bool {
         matches!(self, Self::Succeeded | Self::Failed | Self::Cancelled)
     }
 
     /// Whether the run makes its node count as unavailable.
-    #[must_use]
     pub const fn is_in_flight(self) -> bool {
         !self.is_terminal() && !matches!(self, Self::Pending)
     }
 
     /// Whether the reboot can no longer be prevented.
-    #[must_use]
     pub const fn is_committed(self) -> bool {
         matches!(self, Self::Returning | Self::Verifying | Self::Uncordoning | Self::Settling | Self::Held)
     }

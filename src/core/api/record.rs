@@ -29,7 +29,6 @@ pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
 
 impl Maintenance {
     /// The phase. Without a status it is Pending. A phase that this version does not know counts as Held.
-    #[must_use]
     pub fn phase(&self) -> Phase {
         self.status.as_ref().map_or(Phase::Pending, |status| status.phase.effective())
     }

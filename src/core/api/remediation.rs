@@ -35,7 +35,6 @@ pub struct Remediation {
 
 impl Remediation {
     /// Returns the default remediation for a reason.
-    #[must_use]
     pub fn of(reason: Reason) -> Self {
         let (heals, needs) = default_remediation(reason);
         Self { needs: needs.to_owned(), heals, wait_ends: None }
@@ -51,7 +50,6 @@ impl Remediation {
     ///
     /// The result names the needs of the first and of the hardest problem. It resolves like the hardest one, and its
     /// wait ends with the latest one.
-    #[must_use]
     pub fn combine(all: &[Self]) -> Option<Self> {
         let first = all.first()?;
         let hardest = all.iter().rev().max_by_key(|one| one.heals)?;

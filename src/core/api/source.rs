@@ -151,7 +151,6 @@ source_table!(declare_source_ids);
 
 impl SourceId {
     /// Returns the source of the custom gate results for a moment, or `None` if custom gates are never evaluated then.
-    #[must_use]
     pub const fn custom_at(moment: Moment) -> Option<Self> {
         match moment {
             Moment::Start => Some(Self::CustomAtStart),

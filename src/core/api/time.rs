@@ -14,19 +14,16 @@ pub struct Time(String);
 
 impl Time {
     /// The instant, if the time is valid. Callers fail closed: an invalid deadline has passed.
-    #[must_use]
     pub fn instant(&self) -> Option<Timestamp> {
         self.0.parse().ok()
     }
 
     /// The stored text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Whether no time is set.
-    #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

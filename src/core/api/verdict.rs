@@ -16,7 +16,6 @@ crate::api::names! {
 
 impl Verdict {
     /// Combines findings into a verdict. A block takes precedence over an unknown.
-    #[must_use]
     pub fn of(findings: &[Finding]) -> Self {
         if findings.iter().any(|finding| finding.status == Status::Block) {
             Self::Blocked
@@ -28,7 +27,6 @@ impl Verdict {
     }
 
     /// The process exit code: 0 clear, 3 blocked, 4 unknown.
-    #[must_use]
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::Clear => 0,

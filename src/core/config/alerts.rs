@@ -34,7 +34,6 @@ impl Default for Alerts {
 
 impl Alerts {
     /// Returns the server type and the URL to query, or `None` if no server is configured.
-    #[must_use]
     pub fn endpoint(&self) -> Option<(&'static str, String)> {
         let of = |base: &str, path: &str| format!("{}{path}", base.trim_end_matches('/'));
         if !self.alertmanager.is_empty() {

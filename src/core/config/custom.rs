@@ -175,19 +175,16 @@ const SELF_DEPENDENCIES: &[(&[&str], &[Moment], &str)] = &[
 
 impl CustomGate {
     /// Returns the gate's ID.
-    #[must_use]
     pub const fn gate(&self) -> GateId {
         GateId::Custom(self.id)
     }
 
     /// Returns the gate's effective policy.
-    #[must_use]
     pub fn policy_in(&self, settings: &Settings) -> Policy {
         settings.gates.get(&self.gate()).copied().unwrap_or(self.policy)
     }
 
     /// Returns the check as configured, or `None` unless exactly one is configured.
-    #[must_use]
     pub fn check(&self) -> Option<CustomCheck> {
         match (&self.cel, &self.promql, &self.http) {
             (Some(cel), None, None) => Some(CustomCheck::Cel(cel.clone())),
@@ -198,14 +195,12 @@ impl CustomGate {
     }
 
     /// Whether the check uses `$node`, so that its result depends on the node.
-    #[must_use]
     pub fn is_per_node(&self) -> bool {
         self.check().is_some_and(|mut check| check.texts().iter().any(|text| text.contains(NODE)))
     }
 
     /// Returns the check with `$node` substituted. Returns `None` for an invalid node name, which could alter the
     /// check.
-    #[must_use]
     pub fn check_for(&self, node: &str) -> Option<CustomCheck> {
         let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9' | '-'));
         let mut check = self.check()?;
@@ -217,7 +212,6 @@ impl CustomGate {
 
     /// Explains why the gate might deadlock by waiting for its own run at one of these moments. This is a keyword
     /// heuristic.
-    #[must_use]
     pub fn self_dependence(&self, moments: &[Moment]) -> Option<String> {
         let text = self.check()?.to_string();
         SELF_DEPENDENCIES.iter().find_map(|(keywords, when, why)| {
@@ -252,7 +246,6 @@ impl CustomCheck {
 
 impl Http {
     /// Returns the URL without its query string, which might contain a token.
-    #[must_use]
     pub fn url_without_query(&self) -> &str {
         self.url.split('?').next().unwrap_or_default()
     }
@@ -260,7 +253,6 @@ impl Http {
 
 impl Cel {
     /// Describes the selected objects.
-    #[must_use]
     pub fn selection(&self) -> String {
         let labels = (!self.labels.is_empty()).then(|| self.labels.to_string());
         let mut text = format!("{} ({})", self.resource.as_str(), self.api_version.as_str());
@@ -293,7 +285,6 @@ impl Settings {
     }
 
     /// Returns warnings about settings that are valid but probably unintended.
-    #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let required = self.custom.iter().filter(|gate| gate.policy_in(self) == Policy::Require);
         required

@@ -35,7 +35,6 @@ impl Default for MatrixSettings {
 
 impl MatrixSettings {
     /// The minimum interval between probes of a path that ensures a new connection for each.
-    #[must_use]
     pub const fn period(&self) -> Duration {
         match self.probe {
             Probe::NodeProxy => Duration::ZERO,

@@ -24,7 +24,6 @@ impl Default for MonitorSettings {
 
 impl MonitorSettings {
     /// Whether post-checks or sweeps are enabled.
-    #[must_use]
     pub const fn is_enabled(&self) -> bool {
         self.post_check || self.sweep_seconds > 0
     }

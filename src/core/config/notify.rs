@@ -108,9 +108,7 @@ impl Notify {
 
 impl SlackReceiver {
     /// Returns the source of the URL.
-    ///
-    /// # Errors
-    /// If neither or both sources are set.
+    /// Fails if neither or both sources are set.
     pub fn url(&self) -> Result<SecretSource, NotifyError> {
         required(&self.name, "url", self.url_file.as_ref(), self.url_env.as_ref())
     }
@@ -118,17 +116,13 @@ impl SlackReceiver {
 
 impl WebhookReceiver {
     /// Returns the source of the URL.
-    ///
-    /// # Errors
-    /// If neither or both sources are set.
+    /// Fails if neither or both sources are set.
     pub fn url(&self) -> Result<SecretSource, NotifyError> {
         required(&self.name, "url", self.url_file.as_ref(), self.url_env.as_ref())
     }
 
     /// Returns the source of the signing secret, if there is one.
-    ///
-    /// # Errors
-    /// If both sources are set.
+    /// Fails if both sources are set.
     pub fn secret(&self) -> Result<Option<SecretSource>, NotifyError> {
         match (&self.secret_file, &self.secret_env) {
             (None, None) => Ok(None),

@@ -40,13 +40,11 @@ pub struct ConfigErrors {
 
 impl ConfigErrors {
     /// The label used in metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         "config-invalid"
     }
 
     /// `file:line:column: message`, one line each, without the excerpts.
-    #[must_use]
     pub fn lines(&self) -> Vec<String> {
         self.errors
             .iter()
@@ -58,7 +56,6 @@ impl ConfigErrors {
     }
 
     /// Renders the errors like compiler diagnostics, with the source line, a caret and help.
-    #[must_use]
     pub fn render(&self, color: bool) -> String {
         let groups: Vec<Group<'_>> = self
             .errors
@@ -167,9 +164,7 @@ impl Settings {
 
 impl Settings {
     /// Serializes the settings as a configuration file.
-    ///
-    /// # Errors
-    /// If a value cannot be represented in TOML. This never happens for settings parsed from TOML.
+    /// Fails if a value cannot be represented in TOML. This never happens for settings parsed from TOML.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         toml::to_string(self)
     }

@@ -37,7 +37,6 @@ impl Scope {
     pub const DEFAULT: &'static str = "reboot";
 
     /// Returns a short explanation of the strategy.
-    #[must_use]
     pub const fn strategy_reason(&self) -> &'static str {
         match (self.strategy, self.reboots) {
             (Strategy::Drain, true) => "the node and its pods go down",
@@ -47,9 +46,7 @@ impl Scope {
     }
 
     /// Finds a scope by name. Configured scopes take precedence over built-in ones.
-    ///
-    /// # Errors
-    /// If no scope has this name.
+    /// Fails if no scope has this name.
     pub fn find(settings: &Settings, name: &str) -> Result<Self, UnknownName> {
         if let Some(row) = settings.scopes.get(name) {
             return Ok(Self { name: name.to_owned(), strategy: row.strategy, reboots: row.reboots });

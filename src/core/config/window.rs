@@ -45,7 +45,6 @@ crate::api::names! {
 
 impl Weekday {
     /// The day of the week of a date.
-    #[must_use]
     pub fn of(date: civil::Date) -> Self {
         match date.weekday() {
             civil::Weekday::Monday => Self::Monday,
@@ -85,7 +84,6 @@ impl Window {
 
     /// Returns the duration on a day without a daylight saving change, or `None` if neither `duration` nor `end` is
     /// set.
-    #[must_use]
     pub fn nominal_duration(&self) -> Option<WindowDuration> {
         match (self.duration, self.end) {
             (Some(duration), _) => Some(duration),
@@ -126,7 +124,6 @@ pub struct WindowDuration(pub SignedDuration);
 
 impl WindowDuration {
     /// Creates a duration from a number of minutes.
-    #[must_use]
     pub const fn from_minutes(minutes: i64) -> Self {
         Self(SignedDuration::from_secs(minutes.saturating_mul(60)))
     }
@@ -164,7 +161,6 @@ impl Zone {
     pub const UTC: Self = Self(TimeZone::UTC);
 
     /// Returns the time zone's rules.
-    #[must_use]
     pub const fn rules(&self) -> &TimeZone {
         &self.0
     }

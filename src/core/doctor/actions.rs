@@ -34,7 +34,6 @@ fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, 
 }
 
 /// The pods that this configuration lets maint create.
-#[must_use]
 pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight> {
     let paths =
         sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| !settings.kured.sentinel.image.is_empty());

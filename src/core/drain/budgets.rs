@@ -59,7 +59,6 @@ pub enum Refusal {
 impl Refusal {
     /// Returns the part of the message that stays the same while the numbers change. The planner matches the prefix "is
     /// blocked".
-    #[must_use]
     pub fn summary(&self) -> String {
         match self {
             Self::Unknown(_) => "is waiting because its budgets are unknown".to_owned(),
@@ -75,7 +74,6 @@ impl Refusal {
     }
 
     /// Returns the rest of the message.
-    #[must_use]
     pub fn detail(&self) -> String {
         match self {
             Self::Unknown(why) => why.clone(),

@@ -75,7 +75,6 @@ impl std::fmt::Display for UnevictableReason {
 
 impl UnevictableReason {
     /// Returns the corresponding gate reason.
-    #[must_use]
     pub const fn reason(&self) -> Reason {
         match self {
             Self::NoController | Self::DaemonSetGone(_) => Reason::PodWithoutController,
@@ -86,7 +85,6 @@ impl UnevictableReason {
     }
 
     /// Returns the remedy.
-    #[must_use]
     pub fn remedy(&self, namespace: &str, name: &str) -> String {
         match self {
             Self::NoController | Self::DaemonSetGone(_) => format!(

@@ -120,7 +120,6 @@ pub enum EvictionResponse {
 
 impl EvictionResponse {
     /// The label used in logs, metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
             Self::Accepted => "accepted",
@@ -139,7 +138,6 @@ impl EvictionResponse {
     }
 
     /// Whether the rest of the queue must wait. The next eviction is sent only after a success.
-    #[must_use]
     pub const fn ends_queue(&self) -> bool {
         !matches!(self, Self::Accepted | Self::Gone)
     }

@@ -77,7 +77,6 @@ impl EvictionHistory {
     }
 
     /// Whether an eviction of this pod is waiting for its response.
-    #[must_use]
     pub fn is_in_flight(&self, uid: &str) -> bool {
         self.in_flight.contains_key(uid)
     }
@@ -134,7 +133,6 @@ impl EvictionHistory {
     }
 
     /// Returns the last result for each pod, oldest first.
-    #[must_use]
     pub fn last(&self) -> Vec<&EvictionResult> {
         let mut all: Vec<&LastResponse> = self.pods.values().collect();
         all.sort_by_key(|record| record.sequence);

@@ -48,7 +48,6 @@ enum Eligibility<'v, 'a> {
 }
 
 /// Decides which evictions to send now, what the other pods wait for, and when to re-evaluate.
-#[must_use]
 pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp) -> DrainStep {
     let to_evict: Vec<&PodEntry<'_>> = view.to_evict().collect();
     let mut found =

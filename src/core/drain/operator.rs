@@ -39,7 +39,6 @@ impl Operator {
     }
 
     /// Identifies a budget's operator by its owners, labels or selector. Longhorn's budgets have no owner.
-    #[must_use]
     pub fn of_budget(budget: &PodDisruptionBudget) -> Option<Self> {
         let owners: Vec<&OwnerReference> = budget.owners.iter().collect();
         let selected = budget.selector.iter().flat_map(|selector| {
@@ -50,14 +49,12 @@ impl Operator {
     }
 
     /// Identifies a pod's operator.
-    #[must_use]
     pub fn of_pod(pod: &Pod) -> Option<Self> {
         let owners: Vec<&OwnerReference> = pod.controller.iter().collect();
         Self::ALL.iter().copied().find(|one| one.matches(&owners, pod.metadata.labels.keys()))
     }
 
     /// Returns what to do if the operator does not relax its budget.
-    #[must_use]
     pub const fn advice(self) -> &'static str {
         match self {
             Self::CloudNativePg => {

@@ -102,7 +102,6 @@ pub struct UnevictablePod {
 
 impl DrainPlan {
     /// Builds the preview from a view of the node.
-    #[must_use]
     pub fn of(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
         let budgets = budgets::summaries(view);
         let never: Vec<UnevictablePod> = view.to_evict().filter_map(|entry| unevictable(entry, &budgets)).collect();
@@ -135,7 +134,6 @@ impl DrainPlan {
     }
 
     /// Returns the number of pods to evict.
-    #[must_use]
     pub fn planned(&self) -> usize {
         self.waves.iter().map(|wave| wave.pods.len()).sum()
     }

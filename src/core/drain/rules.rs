@@ -42,7 +42,6 @@ pub struct Treatment {
 
 impl Treatment {
     /// Applies the first rule that selects the pod. The pod's label takes precedence over the rule's `then`.
-    #[must_use]
     pub fn of(pod: &Pod, settings: &DrainSettings) -> Self {
         let rule = settings.rules.iter().find(|rule| selects(rule, pod));
         let label = pod.metadata.labels.get(names::LABEL_DRAIN).and_then(|value| parse_drain_label(value));

@@ -29,7 +29,6 @@ pub struct DrainTriggers {
 
 impl DrainTriggers {
     /// Whether a pod is waiting for another pod's replacement, because of a budget or its StatefulSet.
-    #[must_use]
     pub fn awaits_replacements(&self) -> bool {
         self.any_budget || self.stateful_sets || !self.budgets.is_empty()
     }

@@ -219,9 +219,7 @@ fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
 
 impl<'a> DrainView<'a> {
     /// Classifies a node's pods, ignoring those that match `leave_out`.
-    ///
-    /// # Errors
-    /// If the pods could not be read, or one of them is malformed.
+    /// Fails if the pods could not be read, or one of them is malformed.
     pub fn of(facts: &'a Facts, input: &DrainInput<'a>, leave_out: impl Fn(&Pod) -> bool) -> Result<Self, String> {
         let now = input.now;
         let (items, pods_at) = current(&facts.target_pods, now, Pod::ON_TARGET.max_age_seconds)

@@ -126,14 +126,12 @@ pub enum WaitReason {
 
 impl WaitReason {
     /// Whether only a budget blocks the pod. The next wave does not wait for such a pod.
-    #[must_use]
     pub const fn is_budget(&self) -> bool {
         matches!(self, Self::Budget(refusal) if !matches!(refusal, Refusal::TwoBudgets(_) | Refusal::Unknown(_)))
             || matches!(self, Self::Refused { .. } | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. })
     }
 
     /// Whether a budget change could unblock the pod.
-    #[must_use]
     pub const fn depends_on_budget(&self) -> bool {
         matches!(
             self,
@@ -142,13 +140,11 @@ impl WaitReason {
     }
 
     /// Whether the pod is being evicted or is terminating.
-    #[must_use]
     pub const fn is_leaving(&self) -> bool {
         self.is_evicting() || matches!(self, Self::Terminating { .. } | Self::Stuck { .. })
     }
 
     /// Whether an eviction was requested and the pod list does not show the result yet.
-    #[must_use]
     pub const fn is_evicting(&self) -> bool {
         matches!(self, Self::Evicting | Self::InFlight | Self::Accepted)
     }
@@ -157,7 +153,6 @@ impl WaitReason {
     ///
     /// The text is stored in the status. The planner and the progress report match parts of it, so change them
     /// together.
-    #[must_use]
     pub fn summary(&self) -> String {
         match self {
             Self::Terminating { due, .. } => format!("is ending, due {due}"),
@@ -185,7 +180,6 @@ impl WaitReason {
     }
 
     /// Returns the rest of the message, which can be empty.
-    #[must_use]
     pub fn detail(&self) -> String {
         let of = |finalizers: &[String]| format!("waiting for finalizers ({})", finalizers.join(", "));
         match self {
@@ -223,7 +217,6 @@ impl WaitReason {
     }
 
     /// Returns when to re-evaluate the pod even if nothing changes.
-    #[must_use]
     pub const fn until(&self) -> Option<Timestamp> {
         match self {
             Self::Refused { until, .. }
@@ -244,7 +237,6 @@ impl std::fmt::Display for WaitReason {
 
 impl WaitingPod {
     /// `namespace/name`
-    #[must_use]
     pub fn full_name(&self) -> String {
         format!("{}/{}", self.namespace, self.name)
     }

@@ -40,7 +40,6 @@ pub struct Wave {
 
 impl Wave {
     /// The wave of a pod.
-    #[must_use]
     pub fn of(pod: &Pod, treatment: &Treatment, own_namespace: &str) -> Self {
         let own = pod.is_own(own_namespace);
         let kind = if own { WaveKind::Own } else { kind_of(pod) };

@@ -18,19 +18,16 @@ pub struct Alert {
 
 impl Alert {
     /// Label `alertname`.
-    #[must_use]
     pub fn name(&self) -> &str {
         self.labels.get("alertname").map_or("", String::as_str)
     }
 
     /// Whether this is one of maint's own alerts: its name starts with the word `maint`, or its `app` label is `maint`.
-    #[must_use]
     pub fn is_own(&self) -> bool {
         Self::is_own_name(self.name()) || self.labels.get("app").is_some_and(|app| app == "maint")
     }
 
     /// Whether a name begins with the word `maint`, as `maintHeld` and `MaintHeld` do and `maintenance_failed` does not.
-    #[must_use]
     pub fn is_own_name(name: &str) -> bool {
         let rest = name.strip_prefix("maint").or_else(|| name.strip_prefix("Maint"));
         rest.is_some_and(|rest| !rest.starts_with(char::is_lowercase))
@@ -58,7 +55,6 @@ impl Alert {
     }
 
     /// Decodes one Alertmanager alert or one Prometheus sample.
-    #[must_use]
     pub fn item(value: &Value) -> Item<Self> {
         let is_prometheus = value.get("metric").is_some();
         let labels = if is_prometheus { value.get("metric") } else { value.get("labels") };
@@ -74,7 +70,6 @@ impl Alert {
     }
 
     /// Parses a response from an Alertmanager (`/api/v2/alerts`, a list) or a Prometheus (`/api/v1/query`, a vector).
-    #[must_use]
     pub fn parse_response(server: &str, status: u16, body: &[u8], at: Timestamp) -> Listed<Self> {
         let failed = |detail: String| Observation::Failed { kind: FailureKind::Server, detail, at };
         let Ok(response) = serde_json::from_slice::<Value>(body) else {

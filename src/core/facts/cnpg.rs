@@ -39,7 +39,6 @@ pub struct Cluster {
 
 impl Cluster {
     /// Returns the status of the Ready condition, if present.
-    #[must_use]
     pub fn ready(&self) -> Option<TriState> {
         self.conditions.iter().find(|one| one.kind == "Ready").map(|one| one.status)
     }

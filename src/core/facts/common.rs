@@ -36,9 +36,7 @@ impl Metadata {
         &["maint.dev/", "weave.works/kured", "k3s.io/internal-ip", "etcd.k3s.cattle.io/node-name"];
 
     /// Reads `metadata` of a document.
-    ///
-    /// # Errors
-    /// If the name is missing or a field has the wrong type.
+    /// Fails if the name is missing or a field has the wrong type.
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
         let is_retained = |name: &str| Self::RETAINED_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
@@ -59,7 +57,6 @@ impl Metadata {
     }
 
     /// `namespace/name`, or the name alone.
-    #[must_use]
     pub fn full_name(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
     }
@@ -85,7 +82,6 @@ impl MinimalMetadata {
     }
 
     /// `namespace/name`, or the name alone.
-    #[must_use]
     pub fn full_name(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
     }
@@ -97,7 +93,6 @@ pub struct SmallMap(Box<[(String, String)]>);
 
 impl SmallMap {
     /// The value of a key.
-    #[must_use]
     pub fn get(&self, key: &str) -> Option<&String> {
         self.entries().find(|(known, _)| *known == key).map(|(_, value)| value)
     }
@@ -131,9 +126,7 @@ pub struct OwnerReference {
 
 impl OwnerReference {
     /// Reads `ownerReferences` of `metadata`.
-    ///
-    /// # Errors
-    /// If an entry lacks kind or name, or a field has the wrong type.
+    /// Fails if an entry lacks kind or name, or a field has the wrong type.
     pub fn list(metadata: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
         metadata.objects("ownerReferences")?.iter().map(Self::one).collect()
     }
@@ -149,7 +142,6 @@ impl OwnerReference {
     }
 
     /// Its API group; empty for core.
-    #[must_use]
     pub fn group(&self) -> &str {
         self.api_version.split_once('/').map_or("", |(group, _)| group)
     }
@@ -168,7 +160,6 @@ pub enum TriState {
 
 impl TriState {
     /// Returns the API value.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::True => "True",
@@ -197,9 +188,7 @@ pub struct Condition {
 
 impl Condition {
     /// Reads `status.conditions`.
-    ///
-    /// # Errors
-    /// If an entry lacks its type or status, or the status is invalid.
+    /// Fails if an entry lacks its type or status, or the status is invalid.
     pub fn list(status: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
         let entries = status.objects("conditions")?;
         let mut conditions = Vec::with_capacity(entries.len());
@@ -230,9 +219,7 @@ impl Condition {
 
 impl LabelSelector {
     /// Reads a selector object.
-    ///
-    /// # Errors
-    /// If a field has the wrong type or an operator is none of In, NotIn, Exists, DoesNotExist.
+    /// Fails if a field has the wrong type or an operator is none of In, NotIn, Exists, DoesNotExist.
     pub fn of(selector: &Fields<'_>) -> Result<Self, Malformed> {
         let mut expressions = Vec::new();
         for expression in selector.objects("matchExpressions")? {

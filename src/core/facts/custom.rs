@@ -43,7 +43,6 @@ pub struct AnyObject {
 
 impl AnyObject {
     /// `Kind namespace/name`
-    #[must_use]
     pub fn name(&self, kind: &str) -> String {
         object_name(kind, &self.value)
     }
@@ -74,7 +73,6 @@ impl Source for AnyObject {
 
 impl Cel {
     /// Returns the source that lists the expression's kind.
-    #[must_use]
     pub fn source_spec(&self) -> SourceSpec {
         let api_version = self.api_version.as_str();
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
@@ -90,7 +88,6 @@ impl Cel {
     }
 
     /// Whether the gate selects this object.
-    #[must_use]
     pub fn selects(&self, metadata: &Metadata) -> bool {
         self.namespace.as_ref().is_none_or(|namespace| *namespace == metadata.namespace)
             && self.name.as_ref().is_none_or(|name| *name == metadata.name)
@@ -100,7 +97,6 @@ impl Cel {
 
 impl Http {
     /// Evaluates a response. The body never appears in the result.
-    #[must_use]
     pub fn evaluate(&self, status: u16, body: &[u8]) -> CustomResult {
         let url = one_line(self.url_without_query());
         let evidence = if status != self.status {
@@ -116,9 +112,7 @@ impl Http {
 
 impl PromQl {
     /// Evaluates a response from `/api/v1/query`.
-    ///
-    /// # Errors
-    /// If the response is not a complete instant vector or scalar.
+    /// Fails if the response is not a complete instant vector or scalar.
     pub fn evaluate(&self, status: u16, body: &[u8]) -> Result<CustomResult, String> {
         let invalid = |why: &str| format!("Prometheus returned {status}: {}", one_line(why));
         let document: Value = serde_json::from_slice(body).map_err(|_| invalid("the body is not JSON"))?;

@@ -35,7 +35,6 @@ impl DaemonSet {
     const LAST_APPLIED: &'static str = "kubectl.kubernetes.io/last-applied-configuration";
 
     /// Whether all pods have the current template and the status is up to date.
-    #[must_use]
     pub fn is_rolled_out(&self) -> bool {
         self.metadata.generation == Some(self.observed_generation) && self.updated == self.desired
     }
@@ -64,9 +63,7 @@ pub struct Container {
 
 impl Container {
     /// Reads `containers` of a pod's or template's `spec`.
-    ///
-    /// # Errors
-    /// If a field has the wrong type.
+    /// Fails if a field has the wrong type.
     pub fn list(spec: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
         spec.objects("containers")?.iter().map(|container| Self::of(container, spec)).collect()
     }

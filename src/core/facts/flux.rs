@@ -49,7 +49,6 @@ impl FluxObject {
 
     /// Returns the reconciliation state. Conditions are outdated if the object is suspended or its generation has not
     /// been observed.
-    #[must_use]
     pub fn state(&self) -> FluxState<'_> {
         let ready = self.condition("Ready");
         let stalled = self.condition("Stalled").filter(|one| one.status == TriState::True);

@@ -23,14 +23,12 @@ pub struct Job {
 
 impl Job {
     /// Whether the `Complete` or `Failed` condition is True. The Job controller never reverts either.
-    #[must_use]
     pub fn is_finished(&self) -> bool {
         let ends = |one: &Condition| matches!(one.kind.as_str(), "Complete" | "Failed") && one.status == TriState::True;
         self.conditions.iter().any(ends)
     }
 
     /// Whether the Job has a pod or will create one. This includes the time before its first pod and between retries.
-    #[must_use]
     pub fn is_in_progress(&self) -> bool {
         !self.is_finished() && (!self.suspended || self.active > 0)
     }

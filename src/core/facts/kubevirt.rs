@@ -51,19 +51,16 @@ pub struct MigrationState {
 
 impl Instance {
     /// Whether the instance has succeeded or failed.
-    #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }
 
     /// Returns the LiveMigratable condition, if present.
-    #[must_use]
     pub fn live_migratable(&self) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == "LiveMigratable")
     }
 
     /// Whether the instance can be live-migrated.
-    #[must_use]
     pub fn can_migrate(&self) -> bool {
         self.live_migratable().is_some_and(|condition| condition.status == TriState::True)
     }
@@ -118,7 +115,6 @@ pub struct Migration {
 
 impl Migration {
     /// Whether the migration has succeeded or failed.
-    #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }

@@ -33,7 +33,6 @@ pub struct KuredPod {
 
 impl KuredPod {
     /// Whether the pod is Running, Ready and not terminating.
-    #[must_use]
     pub fn is_ready(&self) -> bool {
         self.phase == "Running"
             && self.metadata.deletion_timestamp.is_none()
@@ -41,7 +40,6 @@ impl KuredPod {
     }
 
     /// Whether the phase is Succeeded or Failed.
-    #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }

@@ -60,7 +60,6 @@ pub struct Logs<'a> {
 impl<'a> Logs<'a> {
     /// Selects pods from a namespace. DaemonSet pods are preferred because they survive a drain. Ties are broken by
     /// name.
-    #[must_use]
     pub fn choose(namespace: &'a str, pods: &'a Listed<LogPod>, nodes: &'a Listed<Node>) -> Self {
         let boots: BTreeMap<&str, &str> =
             nodes.good().map(|node| (node.metadata.name.as_str(), node.boot_id.as_str())).collect();

@@ -125,7 +125,6 @@ impl Volume {
 
     /// Returns a condition by type, ignoring case. Longhorn 1.5 wrote `scheduled` and `restore`, and 1.6 capitalized
     /// them.
-    #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind.eq_ignore_ascii_case(kind))
     }

@@ -53,7 +53,6 @@ fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Time
 impl Maintenance {
     /// Whether the run makes its node count as unavailable. Every phase except Pending and the terminal ones does,
     /// including phases unknown to this version.
-    #[must_use]
     pub fn in_flight(&self) -> bool {
         self.phase.get().ok().is_none_or(Phase::is_in_flight)
     }
@@ -127,7 +126,6 @@ pub struct MaintenanceReport {
 
 impl MaintenanceReport {
     /// Whether this is a post-check or sweep that is not clear.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         matches!(self.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))
             && self.verdict.as_deref() != Some(Verdict::Clear.as_str())

@@ -55,7 +55,6 @@ pub struct Taint {
 
 impl Node {
     /// The owner annotation, if it is present and valid.
-    #[must_use]
     pub fn owner(&self) -> Option<Owner> {
         self.metadata.annotations.get(names::ANNOTATION_OWNER).and_then(|text| Owner::parse(text).ok())
     }
@@ -64,31 +63,26 @@ impl Node {
     pub const UNSCHEDULABLE_TAINT: &'static str = "node.kubernetes.io/unschedulable";
 
     /// The condition of a type.
-    #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
     }
 
     /// Its internal and external IP addresses.
-    #[must_use]
     pub fn addresses(&self) -> Vec<String> {
         [self.internal_ips.as_slice(), self.external_ips.as_slice()].concat()
     }
 
     /// Whether the node is cordoned, by `spec.unschedulable` or by the accompanying taint.
-    #[must_use]
     pub fn is_cordoned(&self) -> bool {
         self.unschedulable || self.taints.iter().any(|taint| taint.key == Self::UNSCHEDULABLE_TAINT)
     }
 
     /// Whether its role label makes it a control-plane node; its value does not matter.
-    #[must_use]
     pub fn is_control_plane(&self) -> bool {
         self.metadata.labels.contains_key(names::LABEL_CONTROL_PLANE)
     }
 
     /// Whether the node is labeled as an etcd member.
-    #[must_use]
     pub fn is_etcd(&self) -> bool {
         self.metadata.labels.contains_key(names::LABEL_ETCD)
     }

@@ -36,7 +36,6 @@ pub type Listed<T> = Observation<Vec<Item<T>>>;
 
 impl<T> Observation<T> {
     /// The value, if it was read.
-    #[must_use]
     pub const fn known(&self) -> Option<&T> {
         match self {
             Self::Known { value, .. } => Some(value),
@@ -45,7 +44,6 @@ impl<T> Observation<T> {
     }
 
     /// When it was observed.
-    #[must_use]
     pub const fn at(&self) -> Option<Timestamp> {
         match self {
             Self::NotAsked => None,

@@ -115,20 +115,17 @@ impl Pod {
     };
 
     /// Whether the pod is Ready and is neither terminating nor finished.
-    #[must_use]
     pub fn is_ready(&self) -> bool {
         self.has_ready_condition() && !self.is_terminating() && !self.is_finished()
     }
 
     /// Whether the Ready condition is True. The eviction API checks only this.
-    #[must_use]
     pub fn has_ready_condition(&self) -> bool {
         self.conditions.iter().any(|one| one.kind == "Ready" && one.status == TriState::True)
     }
 
     /// Returns the scheduler's message if the pod is unschedulable (`PodScheduled` is False with reason
     /// `Unschedulable`).
-    #[must_use]
     pub fn unschedulable(&self) -> Option<&str> {
         let is_unschedulable = |one: &&Condition| {
             one.kind == "PodScheduled" && one.status == TriState::False && one.reason == "Unschedulable"
@@ -138,7 +135,6 @@ impl Pod {
     }
 
     /// Describes why the pod is not Ready.
-    #[must_use]
     pub fn not_ready_reason(&self) -> String {
         if let Some(message) = self.unschedulable() {
             return Cause { reason: "Unschedulable".to_owned(), message: message.to_owned() }.to_string();
@@ -157,7 +153,6 @@ impl Pod {
 
     /// Whether the pod runs this control-plane component, such as `etcd`. The kubelet appends the node name to a static
     /// pod's name.
-    #[must_use]
     pub fn is_component(&self, component: &str) -> bool {
         let node = self.metadata.name.strip_prefix(component).and_then(|rest| rest.strip_prefix('-'));
         let is_labelled = self.metadata.labels.get("component").is_some_and(|label| label == component);
@@ -165,26 +160,22 @@ impl Pod {
     }
 
     /// Whether the pod is being deleted.
-    #[must_use]
     pub const fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
 
     /// Whether the pod's controller is of this kind.
-    #[must_use]
     pub fn is_controlled_by(&self, kind: &str) -> bool {
         self.controller.as_ref().is_some_and(|controller| controller.kind == kind)
     }
 
     /// Whether this is one of maint's own pods, by namespace and label.
-    #[must_use]
     pub fn is_own(&self, namespace: &str) -> bool {
         let (label, value) = names::LABEL_OWN_PODS;
         self.metadata.namespace == namespace && self.metadata.labels.get(label).is_some_and(|found| found == value)
     }
 
     /// Whether the phase is Succeeded or Failed.
-    #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }

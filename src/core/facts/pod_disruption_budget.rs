@@ -49,7 +49,6 @@ pub enum UnhealthyPolicy {
 
 impl PodDisruptionBudget {
     /// Whether its selector matches a pod of this namespace with these labels.
-    #[must_use]
     pub fn covers(&self, pod: &Metadata) -> bool {
         self.metadata.namespace == pod.namespace
             && self.selector.as_ref().is_some_and(|selector| selector.matches(&pod.labels))
@@ -57,7 +56,6 @@ impl PodDisruptionBudget {
 
     /// Whether the status reflects the current spec. Until it does, the API server refuses evictions with "still being
     /// processed".
-    #[must_use]
     pub fn is_observed(&self) -> bool {
         match (self.metadata.generation, self.observed_generation) {
             (Some(generation), Some(observed)) => observed >= generation,
@@ -69,7 +67,6 @@ impl PodDisruptionBudget {
     ///
     /// A failing controller does not update `status.observedGeneration` (`failSafe` in Kubernetes' `disruption.go`), so
     /// a budget that never synced has none. The failure is then current only if the spec was never changed.
-    #[must_use]
     pub fn is_failure_current(&self) -> bool {
         self.is_observed() || self.metadata.generation == Some(1)
     }
@@ -78,7 +75,6 @@ impl PodDisruptionBudget {
     ///
     /// Such a budget allows no eviction, and the message "needs 1 healthy pods and has 1 currently" is misleading
     /// (kubernetes/kubernetes#106286).
-    #[must_use]
     pub fn sync_failure(&self) -> Option<&str> {
         let failed = |one: &&Condition| {
             one.kind == "DisruptionAllowed" && one.status == TriState::False && one.reason == "SyncFailed"

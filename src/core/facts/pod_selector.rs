@@ -15,15 +15,12 @@ pub struct PodSelector {
 
 impl PodSelector {
     /// Formats the selector for the API: `a=b,c=d`.
-    #[must_use]
     pub fn text(&self) -> String {
         self.labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
     }
 
     /// Returns the distinct selectors of the DaemonSets that match a predicate. `whose` describes them in errors.
-    ///
-    /// # Errors
-    /// If the DaemonSets are unknown, or one is malformed and so might match.
+    /// Fails if the DaemonSets are unknown, or one is malformed and so might match.
     pub fn of_daemon_sets(
         daemon_sets: &Listed<DaemonSet>,
         whose: &str,

@@ -21,9 +21,7 @@ pub struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     /// Returns the document's root. `object` names the document in errors.
-    ///
-    /// # Errors
-    /// If the value is not an object.
+    /// Fails if the value is not an object.
     pub fn root(object: &'a str, value: &'a Value) -> Result<Self, Malformed> {
         Self::of(object, String::new(), value)
     }
@@ -40,15 +38,12 @@ impl<'a> Fields<'a> {
     }
 
     /// An error at `key`, for checks that the typed readers do not cover.
-    #[must_use]
     pub fn malformed(&self, key: &str, problem: impl Into<String>) -> Malformed {
         Malformed { object: self.object.to_owned(), path: self.path_of(key), problem: problem.into() }
     }
 
     /// Deserializes the entire object.
-    ///
-    /// # Errors
-    /// If the object does not match the type.
+    /// Fails if the object does not match the type.
     pub fn deserialize<T: Deserialize<'a>>(&self) -> Result<T, Malformed> {
         T::deserialize(self.map).map_err(|error| self.malformed("(whole object)", error.to_string()))
     }
@@ -77,17 +72,13 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads an optional string.
-    ///
-    /// # Errors
-    /// If the field has another type. The same applies to all other readers.
+    /// Fails if the field has another type. The same applies to all other readers.
     pub fn optional_str(&self, key: &str) -> Result<Option<&'a str>, Malformed> {
         self.typed(key, "a string", Value::as_str)
     }
 
     /// Reads a required string.
-    ///
-    /// # Errors
-    /// If the field is missing, null or of another type. The same applies to all readers of required fields.
+    /// Fails if the field is missing, null or of another type. The same applies to all readers of required fields.
     pub fn str(&self, key: &str) -> Result<&'a str, Malformed> {
         self.required(key, self.optional_str(key))
     }

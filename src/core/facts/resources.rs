@@ -31,7 +31,6 @@ impl Resources {
     }
 
     /// Whether there is enough CPU and memory for the given requests.
-    #[must_use]
     pub const fn can_fit(self, wanted: Self) -> bool {
         self.millicores >= wanted.millicores && self.bytes >= wanted.bytes
     }

@@ -13,9 +13,7 @@ pub trait Source: Sized + Clone + Send + 'static {
     const DISPLAY_NAME: &'static str = Self::SPEC.kind;
 
     /// Decodes one object.
-    ///
-    /// # Errors
-    /// If a field that a gate reads is missing or has the wrong type.
+    /// Fails if a field that a gate reads is missing or has the wrong type.
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed>;
 
     /// Decodes one list item. A malformed item is retained with its name.
@@ -113,7 +111,6 @@ pub enum InDump {
 }
 
 /// Returns the spec of a listed source, or `None` for a probed one (`api-servers`, `matrix`).
-#[must_use]
 pub fn spec_of(id: SourceId) -> Option<&'static SourceSpec> {
     SOURCES.iter().find(|spec| spec.id == id)
 }

@@ -20,13 +20,11 @@ pub struct Plan {
 impl Plan {
     /// The `Complete` condition, which means that all selected nodes run the latest version. It is absent in older
     /// releases and when the plan's spec was rejected.
-    #[must_use]
     pub fn complete(&self) -> Option<&Condition> {
         self.conditions.iter().find(|one| one.kind == "Complete")
     }
 
     /// Whether the plan is incomplete and can start on a node by itself, when its window opens or on a retry.
-    #[must_use]
     pub fn is_pending(&self) -> bool {
         self.concurrency > 0 && self.complete().is_some_and(|complete| complete.status != TriState::True)
     }

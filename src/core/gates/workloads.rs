@@ -199,7 +199,6 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
 }
 
 /// The DaemonSets with a Ready pod on the node, as sorted `namespace/name`, to be stored in the Maintenance status.
-#[must_use]
 pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
     let good = pods.known().into_iter().flatten().filter_map(|item| match item {
         Item::Good(pod) => Some(pod),

@@ -22,7 +22,6 @@ pub enum Alerts {
 impl Alerts {
     /// Parses the response to the query `ALERTS`. Pending alerts count as firing, as they do for kured without
     /// `--alert-firing-only`. Ignored alerts and maint's own (`maint...` or label `app="maint"`) are skipped.
-    #[must_use]
     pub fn parse(status: u16, body: &[u8], settings: &KuredSettings) -> Self {
         let Ok(response) = serde_json::from_slice::<Value>(body) else {
             return Self::Failed(format!("Prometheus returned HTTP {status} with a body that is not JSON"));
@@ -52,7 +51,6 @@ impl Alerts {
     }
 
     /// Formats alert names for a message.
-    #[must_use]
     pub fn format_names(names: &[String]) -> String {
         let more = names.len().saturating_sub(SHOWN);
         let shown = names.iter().take(SHOWN).cloned().collect::<Vec<_>>().join(", ");
@@ -62,7 +60,6 @@ impl Alerts {
 
 /// Reads a node's `kured_reboot_required` from kured's `/metrics` output. Returns `None` if the metric is missing or is
 /// neither 0 nor 1.
-#[must_use]
 pub fn reboot_required(metrics: &str, node: &str) -> Option<bool> {
     let expected = format!("kured_reboot_required{{node=\"{node}\"}}");
     let value = metrics.lines().find_map(|line| line.trim().strip_prefix(&expected)?.split_whitespace().next())?;

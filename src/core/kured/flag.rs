@@ -136,7 +136,6 @@ impl Flag {
     pub const PERIOD_SECONDS: i64 = 3_600;
 
     /// Returns the flag's definition.
-    #[must_use]
     pub const fn spec(self) -> Spec {
         match self {
             Self::Period => spec(Kind::Duration, "1h", (1, 0, 0), "configuration.period"),
@@ -199,13 +198,11 @@ impl Flag {
     }
 
     /// The flag's environment variable, such as `KURED_PROMETHEUS_URL`.
-    #[must_use]
     pub fn variable(self) -> String {
         format!("KURED_{}", self.as_str().to_uppercase().replace('-', "_"))
     }
 
     /// Describes where to set the flag, such as `--period (chart: configuration.period)`.
-    #[must_use]
     pub fn describe(self) -> String {
         match self.spec().helm {
             "" if matches!(self, Self::DsName | Self::DsNamespace | Self::NodeId) => format!("--{self}"),

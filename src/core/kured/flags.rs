@@ -63,7 +63,6 @@ type Given = Vec<Option<String>>;
 
 impl Flags {
     /// Parses the flags of a container. `node` is the pod's node, or `None` for a pod template.
-    #[must_use]
     pub fn of(container: &Container, node: Option<&str>) -> Self {
         let command = CommandLine::of(container, node);
         let version = version::of_image(&container.image);
@@ -140,20 +139,17 @@ impl Flags {
     }
 
     /// Where the flag's value comes from.
-    #[must_use]
     pub fn origin(&self, flag: Flag) -> Origin {
         self.values.get(&flag).map_or(Origin::Default, |(_, origin)| *origin)
     }
 
     /// All problems: the general ones, then those of each flag in order.
-    #[must_use]
     pub fn problems(&self) -> Vec<FlagProblem> {
         let values = self.values.values().filter_map(|(value, _)| value.as_ref().err());
         self.general_problems.iter().chain(values).cloned().collect()
     }
 
     /// Formats the flag's value in kured's syntax.
-    #[must_use]
     pub fn format_value(&self, flag: Flag) -> String {
         match self.values.get(&flag) {
             Some((Ok(Value::Bool(on)), _)) => on.to_string(),

@@ -19,27 +19,23 @@ const OWNER: &str = "maint";
 const TTL_NS: i64 = 100 * 365 * 86_400 * 1_000_000_000;
 
 /// The UID of the Maintenance that owns an entry, if maint wrote it.
-#[must_use]
 pub fn owner_of(entry: &Entry) -> Option<&str> {
     entry.other.get(OWNER)?.get("maintenance")?.as_str()
 }
 
 /// The node that a maint entry is for, taken from the entry's name. kured drops unknown fields whenever it rewrites the
 /// list, but it keeps the name.
-#[must_use]
 pub fn node_of(entry: &Entry) -> Option<&str> {
     entry.node_id.strip_prefix(PREFIX)?.split(':').next().filter(|node| !node.is_empty())
 }
 
 /// Whether maint wrote the entry.
-#[must_use]
 pub fn is_maint_entry(entry: &Entry) -> bool {
     owner_of(entry).is_some() || node_of(entry).is_some()
 }
 
 /// Whether an entry belongs to a run. If kured dropped the owner field, the node name decides, because a node has at
 /// most one run in flight.
-#[must_use]
 pub fn belongs_to_run(entry: &Entry, node: &str, maintenance: &str) -> bool {
     owner_of(entry).map_or_else(|| node_of(entry) == Some(node), |owner| owner == maintenance)
 }
@@ -121,7 +117,6 @@ pub fn take(
 }
 
 /// Whether the run's entries prevent every kured from taking the lock.
-#[must_use]
 pub fn is_taken(location: &LockLocation, node: &str, maintenance: &str) -> bool {
     let Ok(Some(lock)) = read(location) else { return false };
     let owned = lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count();

@@ -45,7 +45,6 @@ pub struct Holder {
 
 impl Holder {
     /// Whether the entry belongs to a deleted node, and not to an existing node, maint or a manual lock.
-    #[must_use]
     pub fn is_orphaned(&self) -> bool {
         !self.node_exists && !self.is_maint && self.name != MANUAL
     }
@@ -70,7 +69,6 @@ impl Holder {
 }
 
 /// Inspects a lock.
-#[must_use]
 pub fn inspect_lock(
     location: &LockLocation,
     nodes: &BTreeSet<&str>,

@@ -14,7 +14,6 @@ pub struct Installation<'a> {
 }
 
 /// Every DaemonSet that runs kured, in the order given.
-#[must_use]
 pub fn installations<'a>(daemon_sets: &[&'a DaemonSet]) -> Vec<Installation<'a>> {
     let of = |daemon_set: &&'a DaemonSet| {
         let container = kured_container(daemon_set)?;
@@ -25,7 +24,6 @@ pub fn installations<'a>(daemon_sets: &[&'a DaemonSet]) -> Vec<Installation<'a>>
 
 impl Installation<'_> {
     /// `DaemonSet namespace/name`
-    #[must_use]
     pub fn object(&self) -> String {
         format!("DaemonSet {}", self.daemon_set.metadata.full_name())
     }
@@ -43,7 +41,6 @@ pub fn pods_of<'a>(daemon_set: &'a DaemonSet, pods: &'a [&'a KuredPod]) -> impl 
 
 impl KuredPod {
     /// The flags of the pod's kured container, or `None` if it has none.
-    #[must_use]
     pub fn flags(&self) -> Option<Flags> {
         container_of(&self.containers).map(|container| Flags::of(container, self.node_name.as_deref()))
     }

@@ -33,7 +33,6 @@ pub struct ConfigIssue {
 const OLDEST: Version = Version::of(1, 10, 0);
 
 /// Checks the flags of the kured on one node.
-#[must_use]
 pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp) -> Vec<ConfigIssue> {
     let mut issues = Vec::new();
     check_version(flags, &mut issues);
@@ -163,7 +162,6 @@ pub fn validate_url(url: &str, node: &str, settings: &Settings) -> Result<(), St
 }
 
 /// Whether every kured DaemonSet template queries maint. Returns false if kured is not installed or cannot be read.
-#[must_use]
 pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
     // A placeholder for the node name that the kubelet would substitute.
     const NODE: &str = "a-node";
@@ -177,7 +175,6 @@ pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
 
 /// Whether any kured may filter alerts by name, regardless of the pattern or of `--alert-filter-match-only`. Returns
 /// true if the flags cannot be read.
-#[must_use]
 pub fn filters_alerts(facts: &Facts) -> bool {
     let filters = |container: &Container| {
         let flags = Flags::of(container, None);
@@ -375,7 +372,6 @@ fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut
 
 /// Returns the Flux label and the field manager if Flux would remove the lock annotation. At each reconciliation,
 /// kustomize-controller removes fields whose manager starts with `kubectl`.
-#[must_use]
 pub fn flux_strips_lock<'a>(daemon_set: &'a crate::facts::DaemonSet, key: &str) -> Option<(&'a str, &'a str)> {
     let label =
         crate::api::names::LABELS_FLUX.into_iter().find(|label| daemon_set.metadata.labels.contains_key(*label))?;

@@ -32,19 +32,16 @@ pub struct LockLocation {
 
 impl LockLocation {
     /// Formats the object as `DaemonSet namespace/name`.
-    #[must_use]
     pub fn object(&self) -> String {
         format!("DaemonSet {}/{}", self.namespace, self.name)
     }
 
     /// Whether the lock is this annotation on this DaemonSet.
-    #[must_use]
     pub fn is_at(&self, namespace: &str, name: &str, key: &str) -> bool {
         self.namespace == namespace && self.name == name && self.key == key
     }
 
     /// Whether the pod belongs to a DaemonSet that takes this lock.
-    #[must_use]
     pub fn is_taken_by(&self, pod: &Pod) -> bool {
         let Some(OwnerReference { kind, name: owner, .. }) = &pod.controller else { return false };
         let of = |(namespace, name): &(String, String)| *namespace == pod.metadata.namespace && name == owner;
@@ -52,7 +49,6 @@ impl LockLocation {
     }
 
     /// Whether the lock's format matches `--concurrency`. True for a free or malformed lock.
-    #[must_use]
     pub fn format_matches(&self) -> bool {
         let lock = self.text.as_deref().and_then(|text| Lock::parse(text).ok());
         lock.is_none_or(|lock| (lock.format == Format::Multi) == (self.concurrency > 1))
@@ -71,7 +67,6 @@ pub enum LockLocations {
 }
 
 /// Finds kured's locks. The caller must ensure that the facts are fresh enough.
-#[must_use]
 pub fn find_locks(facts: &Facts) -> LockLocations {
     let items = match &facts.daemon_sets {
         Observation::Known { value, .. } => value,
@@ -93,7 +88,6 @@ pub fn find_locks(facts: &Facts) -> LockLocations {
 }
 
 /// Like [`find_locks`], for a complete list of DaemonSets.
-#[must_use]
 pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
     let mut found: Vec<LockLocation> = Vec::new();
     let mut dangling = None;
@@ -142,7 +136,6 @@ pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
 
 /// Finds every annotation on any DaemonSet whose key any kured uses for its lock. Also returns the unreadable
 /// `--lock-annotation` flags, whose locks may be missed.
-#[must_use]
 pub fn lock_annotations<'a>(
     daemon_sets: &[&'a DaemonSet],
 ) -> (Vec<(&'a DaemonSet, String)>, Vec<(&'a DaemonSet, FlagProblem)>) {
@@ -167,13 +160,11 @@ pub fn lock_annotations<'a>(
 }
 
 /// The DaemonSet's kured container, identified by its command or else by its image.
-#[must_use]
 pub fn kured_container(daemon_set: &DaemonSet) -> Option<&Container> {
     container_of(&daemon_set.containers)
 }
 
 /// Finds the kured container in a list.
-#[must_use]
 pub fn container_of(containers: &[Container]) -> Option<&Container> {
     let program =
         |container: &&Container| container.command.first().is_some_and(|arg| arg.rsplit('/').next() == Some("kured"));

@@ -87,7 +87,6 @@ impl Entry {
     /// `created` counts as Go's zero time.
     ///
     /// An expired entry does not mean that the node is safe. The node may still be rebooting.
-    #[must_use]
     pub fn is_expired(&self, now: Timestamp) -> bool {
         let Some(ttl) = self.ttl_ns.filter(|ttl| *ttl > 0) else { return false };
         self.created.is_none_or(|created| now.as_nanosecond() - created.as_nanosecond() >= i128::from(ttl))
@@ -145,7 +144,6 @@ impl Lock {
 
     /// Serializes the lock. A single-format lock without an entry is empty, because kured releases it by deleting the
     /// annotation.
-    #[must_use]
     pub fn to_text(&self) -> String {
         let entries = self.entries.iter().map(Entry::to_value);
         match self.format {
@@ -162,7 +160,6 @@ impl Lock {
     }
 
     /// Whether an unexpired entry names this node.
-    #[must_use]
     pub fn is_held_by(&self, node: &str, now: Timestamp) -> bool {
         self.entries.iter().any(|entry| entry.node_id == node && !entry.is_expired(now))
     }

@@ -48,7 +48,6 @@ pub struct KuredQuery<'a> {
 }
 
 /// Decides from the cluster state. An allow is still subject to the upstream Prometheus; see [`apply_alerts`].
-#[must_use]
 pub fn decide(query: &KuredQuery<'_>) -> QueryDecision {
     mutant!(GoWithoutGrant => return QueryDecision::Allow);
     match evaluate(query) {
@@ -58,7 +57,6 @@ pub fn decide(query: &KuredQuery<'_>) -> QueryDecision {
 }
 
 /// Turns an allow into a denial if the upstream Prometheus has alerts or fails. Other decisions are unchanged.
-#[must_use]
 pub fn apply_alerts(decision: QueryDecision, alerts: &Alerts) -> QueryDecision {
     match (decision, alerts) {
         (QueryDecision::Allow, Alerts::Failed(why)) => QueryDecision::error(why),
@@ -99,7 +97,6 @@ pub fn tracking_queries(records: &[Maintenance]) -> impl Iterator<Item = &Mainte
 }
 
 /// Whether a Maintenance tracks kured's queries. See [`tracking_queries`].
-#[must_use]
 pub fn tracks_queries(record: &Maintenance) -> bool {
     let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
     !record.phase().is_terminal() || kured.is_some_and(|kured| kured.closing.is_some())

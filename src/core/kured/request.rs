@@ -52,7 +52,6 @@ pub fn kured_pods(facts: &Facts) -> Result<Vec<&Pod>, String> {
 }
 
 /// Classifies a query by the peer address of its connection. Headers are never used.
-#[must_use]
 pub fn source_of(address: Option<&str>, node: &Node, pods: &[&Pod]) -> QueryOrigin {
     let known = |address: &str| {
         let of = |list: &[String]| list.iter().any(|one| one == address);
@@ -64,7 +63,6 @@ pub fn source_of(address: Option<&str>, node: &Node, pods: &[&Pod]) -> QueryOrig
 
 /// Whether a query is confirmed as a reboot request. `required` is kured's `kured_reboot_required` metric, if it was
 /// read.
-#[must_use]
 pub fn is_confirmed(node: &Node, pods: &[&Pod], source: QueryOrigin, required: Option<bool>) -> bool {
     let annotated = node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS);
     pods.iter().any(|pod| pod.is_ready()) && (required == Some(true) || annotated || source == QueryOrigin::Kured)
@@ -72,7 +70,6 @@ pub fn is_confirmed(node: &Node, pods: &[&Pod], source: QueryOrigin, required: O
 
 /// Builds the Maintenance for kured's reboot request. Returns `None` if the node has an active Maintenance, its boot ID
 /// is unknown, or the backoff has not elapsed.
-#[must_use]
 pub fn maintenance_for_kured(node: &Node, records: &[Maintenance], now: Timestamp) -> Option<Maintenance> {
     let since = node.metadata.annotations.get(ANNOTATION_KURED_IN_PROGRESS);
     let since = since.and_then(|text| text.parse::<Timestamp>().ok());
@@ -85,7 +82,6 @@ pub fn maintenance_for_kured(node: &Node, records: &[Maintenance], now: Timestam
 
 /// Builds the Maintenance for an unattended reboot request, given the requester and the reason. The name is
 /// deterministic, so if two replicas create it at once, one gets a conflict.
-#[must_use]
 pub fn new_maintenance(
     node: &Node,
     records: &[Maintenance],
@@ -141,7 +137,6 @@ fn maintenance_name(node: &str, boot: &str, attempts: usize, records: &[Maintena
 /// The `maint.dev/asked` annotation to write, or `None` if no write is due. It is written immediately for a newer
 /// epoch, for the first query from kured itself in an epoch, and for a denial after an allow. Otherwise it is refreshed
 /// at most every ten minutes.
-#[must_use]
 pub fn query_annotation(
     record: &Maintenance,
     decision: &QueryDecision,

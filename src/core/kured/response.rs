@@ -36,19 +36,16 @@ pub struct Reply {
 
 impl QueryDecision {
     /// Creates a denial.
-    #[must_use]
     pub fn deny(why: impl AsRef<str>) -> Self {
         Self::Deny(sanitize(why.as_ref()))
     }
 
     /// Creates a denial caused by an error.
-    #[must_use]
     pub fn error(why: impl AsRef<str>) -> Self {
         Self::Error(sanitize(why.as_ref()))
     }
 
     /// `go`, or the denial message: one non-empty line of at most [`TEXT_LIMIT`] characters.
-    #[must_use]
     pub fn message(&self) -> String {
         match self {
             Self::Allow => GO.to_owned(),
@@ -58,7 +55,6 @@ impl QueryDecision {
 
     /// Builds the HTTP response. If `filtered` is set, a denial is sent as an error, because `--alert-filter-regexp`
     /// can drop a sample but not an error.
-    #[must_use]
     pub fn reply(&self, filtered: bool, now: Timestamp) -> Reply {
         let vector = |samples: serde_json::Value| {
             let body = json!({"status": "success", "data": {"resultType": "vector", "result": samples}});

@@ -27,27 +27,23 @@ impl Version {
     pub const LATEST_SUPPORTED: Self = Self::of(1, 23, 0);
 
     /// Creates a version.
-    #[must_use]
     pub const fn of(major: u32, minor: u32, patch: u32) -> Self {
         Self { major, minor, patch }
     }
 
     /// Whether this version (1.13.0 to 1.13.2) takes the lock before its query, and so keeps it when denied (kured#792,
     /// kured#819).
-    #[must_use]
     pub fn locks_before_query(self) -> bool {
         (self.major, self.minor) == (1, 13)
     }
 
     /// Whether this version (1.14.0 to 1.16.1) always uncordons the node in the multi format, even if it was cordoned
     /// before.
-    #[must_use]
     pub fn multi_always_uncordons(self) -> bool {
         self >= Self::MULTI && self < Self::ENVIRONMENT_WINS
     }
 
     /// Whether this is kured 1.x. Version 2 is a different program.
-    #[must_use]
     pub const fn is_first_generation(self) -> bool {
         self.major == 1
     }

@@ -66,19 +66,16 @@ impl Window {
     }
 
     /// The days, times and zone, formatted for messages.
-    #[must_use]
     pub fn description(&self) -> &str {
         &self.description
     }
 
     /// Whether the window is open at `now`.
-    #[must_use]
     pub fn is_open(&self, now: Timestamp) -> bool {
         self.closes_at(now).is_some()
     }
 
     /// When the current window closes (exclusive), or `None` if it is closed. The result is at most eight days ahead.
-    #[must_use]
     pub fn closes_at(&self, now: Timestamp) -> Option<Timestamp> {
         let mut spans = self.spans(now).into_iter();
         let mut end = spans.by_ref().find(|(from, to)| *from <= now && now < *to)?.1;
@@ -92,13 +89,11 @@ impl Window {
     }
 
     /// When the window next opens. Returns `now` if it is open, and `None` if it never opens.
-    #[must_use]
     pub fn opens_at(&self, now: Timestamp) -> Option<Timestamp> {
         self.spans(now).into_iter().find(|(_, to)| now < *to).map(|(from, _)| from.max(now))
     }
 
     /// An explanation, if the window crosses midnight on only some days and so may not behave as intended.
-    #[must_use]
     pub fn midnight_warning(&self) -> Option<String> {
         if self.start <= self.end || self.days.is_empty() || self.days.len() == 7 {
             return None;

@@ -94,7 +94,6 @@ impl Response {
 }
 
 /// Reduces text from the cluster to one line of at most 300 characters, without control characters.
-#[must_use]
 pub fn one_line(text: &str) -> String {
     const LIMIT: usize = 300;
     let collapsed = text.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -106,7 +105,6 @@ pub fn one_line(text: &str) -> String {
 }
 
 /// Classifies the result of the upgrade request for a URL that the kubelet does not serve.
-#[must_use]
 pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
     let response = match result {
         ProbeResult::Response(response) => response,
@@ -167,7 +165,6 @@ fn classify_rejection(response: &Response) -> CellResult {
 }
 
 /// Classifies the result of the GET of the kubelet's `/healthz`.
-#[must_use]
 pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
     let response = match result {
         ProbeResult::Response(response) => response,
@@ -195,7 +192,6 @@ pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
 
 /// Classifies the result of a pod log request. [`super::rate_limit`] ensures that no old connection is reused. The
 /// log's content is never shown.
-#[must_use]
 pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
     let response = match result {
         ProbeResult::Response(response) => response,
@@ -222,7 +218,6 @@ pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
 }
 
 /// Whether the API server reports a failed dial, which means that it has no connection to the kubelet.
-#[must_use]
 pub fn dial_failed(result: &ProbeResult) -> bool {
     const SIGNS: [&str; 5] = ["while dialing", "dial tcp", "dialing proxy", "failed to find Session", "TLS handshake"];
     let ProbeResult::Response(response) = result else { return false };
@@ -231,7 +226,6 @@ pub fn dial_failed(result: &ProbeResult) -> bool {
 
 /// Extracts the failing checks from a verbose health response, which has lines such as `[-]etcd failed: reason
 /// withheld`.
-#[must_use]
 pub fn failing_checks(body: &str) -> Vec<String> {
     body.lines()
         .filter_map(|line| line.trim().strip_prefix("[-]"))
@@ -303,7 +297,6 @@ fn without_response(result: &ProbeResult, server: &Readiness) -> CellResult {
 
 /// Combines both results. The cell passes only if the fresh dial and the health check both pass. `health` is `None` if
 /// the dial failed.
-#[must_use]
 pub fn cell(dial: CellResult, health: Option<CellResult>) -> CellResult {
     match (dial, health) {
         ((CellVerdict::Green, _), Some((CellVerdict::Green, _))) => {
@@ -337,7 +330,6 @@ fn unknown(detail: impl Into<String>) -> CellResult {
 }
 
 /// Classifies the result of `GET /readyz?verbose` at an API server's own address.
-#[must_use]
 pub fn readiness(result: &ProbeResult) -> Readiness {
     let response = match result {
         ProbeResult::Response(response) => response,

@@ -105,13 +105,11 @@ pub struct Problem {
 
 impl Problem {
     /// The full sentence, without a period.
-    #[must_use]
     pub fn sentence(&self) -> String {
         format!("{}; {}", self.what, self.advice)
     }
 
     /// Whether a path is or was confirmed broken.
-    #[must_use]
     pub fn is_broken(&self) -> bool {
         self.shape != Shape::Unknown
     }
@@ -134,7 +132,6 @@ const SHOWN: usize = 5;
 const NOT_BY_MAINT: &str = "maint does not fix this automatically";
 
 /// Diagnoses a sweep.
-#[must_use]
 pub fn diagnose<'a>(cells: &[ObservedCell<'a>], context: &Context<'a>) -> Diagnosis {
     let analyzer = Analyzer::new(cells, context);
     let mut problems = analyzer.servers_down();

@@ -26,13 +26,11 @@ impl PathHistory {
     pub const FLAPPING_CHANGES: usize = 2;
 
     /// Whether the path is flapping.
-    #[must_use]
     pub const fn is_flapping(&self) -> bool {
         self.changes >= Self::FLAPPING_CHANGES
     }
 
     /// Whether the path failed earlier, passed in the last sweep and is not flapping.
-    #[must_use]
     pub fn has_recovered(&self) -> bool {
         !self.is_flapping() && self.failed > 0 && self.last_passed == Some(true)
     }
@@ -51,7 +49,6 @@ impl PathHistory {
 }
 
 /// The history of each path, keyed by API server and node. `sweeps` must be in chronological order.
-#[must_use]
 pub fn path_histories<'a>(sweeps: impl IntoIterator<Item = &'a Matrix>) -> BTreeMap<(&'a str, &'a str), PathHistory> {
     let mut found: BTreeMap<(&str, &str), PathHistory> = BTreeMap::new();
     for cell in sweeps.into_iter().flat_map(|matrix| &matrix.cells) {

@@ -53,7 +53,6 @@ pub struct Group<'a> {
 }
 
 /// Groups the broken cells, largest shape first. Every broken cell is in at least one group.
-#[must_use]
 pub fn groups<'a>(cells: &[DialResult<'a>]) -> Vec<Group<'a>> {
     let broken: Vec<&DialResult<'a>> = cells.iter().filter(|cell| cell.broken).collect();
     if broken.is_empty() {

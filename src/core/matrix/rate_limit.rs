@@ -52,13 +52,11 @@ pub struct RateLimiter {
 
 impl RateLimiter {
     /// Creates a limiter with no history.
-    #[must_use]
     pub fn new(period: Duration) -> Self {
         Self { period, ..Self::default() }
     }
 
     /// The remaining wait before the first probe, if any.
-    #[must_use]
     pub fn first_probe_in(&self, now: Duration) -> Option<Duration> {
         self.first?.checked_sub(now)
     }

@@ -20,26 +20,22 @@ const MAX_LINE_LENGTH: usize = 600;
 pub(super) type Update = (MaintenanceReport, MaintenanceReportStatus);
 
 /// Whether the monitor writes this kind of report.
-#[must_use]
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
     matches!(report.spec.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))
 }
 
 /// The report's verdict, or `None` while it is running. An unrecognized value counts as unknown.
-#[must_use]
 pub fn verdict_of(report: &MaintenanceReport) -> Option<Verdict> {
     let value = report.status.as_ref().map(|status| &status.verdict).filter(|value| !value.is_empty())?;
     Some(value.parse().unwrap_or(Verdict::Unknown))
 }
 
 /// The first report of this kind that is not clear.
-#[must_use]
 pub fn open(reports: &[MaintenanceReport], kind: ReportKind) -> Option<&MaintenanceReport> {
     of_kind(reports, kind).find(|report| verdict_of(report) != Some(Verdict::Clear))
 }
 
 /// The user's acceptance, if it applies to the report's current round.
-#[must_use]
 pub fn acceptance(report: &MaintenanceReport) -> Option<&Acceptance> {
     report.spec.accepted.as_ref().filter(|value| value.round == report.round())
 }

@@ -33,7 +33,6 @@ pub enum AnnotationRequest {
 }
 
 /// The names of the nodes that have the annotation.
-#[must_use]
 pub fn annotated_nodes(facts: &Facts) -> BTreeSet<&str> {
     let wanted = facts.nodes.good().filter(|node| reason_of(node).is_some());
     wanted.map(|node| node.metadata.name.as_str()).collect()
@@ -41,7 +40,6 @@ pub fn annotated_nodes(facts: &Facts) -> BTreeSet<&str> {
 
 /// The request for each annotated node. `records` are all Maintenances, including finished ones. Skips a node that has
 /// an active Maintenance, or a recently finished one for its current boot.
-#[must_use]
 pub fn annotation_requests(
     facts: &Facts,
     records: &[Maintenance],
@@ -71,9 +69,7 @@ fn reason_of(node: &Node) -> Option<&str> {
 }
 
 /// The action for an unattended reboot: `kured` if kured queries maint, otherwise `pod` if it is enabled.
-///
-/// # Errors
-/// If no action is available, or if it is unknown whether kured is installed.
+/// Fails if no action is available, or if it is unknown whether kured is installed.
 pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
     if is_gated(facts, settings) {
         return Ok(Action::Kured);

@@ -135,7 +135,6 @@ pub enum Preflight {
 
 impl Preflight {
     /// The namespace of that pod.
-    #[must_use]
     pub fn namespace<'a>(&self, settings: &'a Settings) -> &'a str {
         match self {
             Self::ActionPod => &settings.action.pod.namespace,
@@ -146,7 +145,6 @@ impl Preflight {
 
 impl Effect {
     /// The name of the action, sentinel or preflight pod that this effect creates, if any.
-    #[must_use]
     pub fn created_pod(&self) -> Option<&str> {
         match self {
             Self::CreateActionPod { name, .. }
@@ -157,7 +155,6 @@ impl Effect {
     }
 
     /// A stable name for logs and metrics.
-    #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::AddFinalizer => "add-finalizer",
@@ -211,7 +208,6 @@ pub enum LockChange {
 
 impl LockChange {
     /// A stable name for logs and metrics.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Take => "take-kured-lock",

@@ -146,14 +146,12 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
 }
 
 /// Whether `maint cancel --accept` ends a run that still waits for its reboot.
-#[must_use]
 pub fn can_abort(record: &Maintenance) -> bool {
     let has_failed = record.status.as_ref().is_some_and(|status| status.action_failure.is_some());
     has_failed && record.phase() == Phase::Returning && record.spec.action != Action::Kured
 }
 
 /// Whether `maint resume` runs the action again. Only a reboot is repeated: the boot ID shows that it had no effect.
-#[must_use]
 pub fn can_retry(record: &Maintenance) -> bool {
     record.spec.action == Action::Pod
         && record.status.as_ref().is_some_and(|status| {

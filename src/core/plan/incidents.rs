@@ -109,7 +109,6 @@ fn notify(run: &mut Run<'_>, severity: &str, what: &str) {
 
 /// The notification for a leader that loses the API during this run. It cannot be queued in the status, so it is sent
 /// directly. `None` if the outage was expected.
-#[must_use]
 pub fn api_lost(record: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
     record.status.as_ref().filter(|status| !expects_outage(status))?;
     Some(OutboxEntry {

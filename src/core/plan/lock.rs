@@ -179,9 +179,7 @@ impl Run<'_> {
     }
 
     /// Requests the removal of this run's entries from kured's lock.
-    ///
-    /// # Errors
-    /// If it is unknown whether the lock has such entries.
+    /// Fails if it is unknown whether the lock has such entries.
     pub(super) fn release_lock(&mut self) -> Result<Released, String> {
         let found = match self.locks() {
             LockLocations::NotInstalled => return Ok(Released::Nothing),

@@ -100,7 +100,6 @@ pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
 /// Whether a replica on `node` declines a released Lease because a run on that node is in flight or could start. A
 /// blocked request does not count: two such replicas would pass the Lease back and forth, and neither node would be
 /// maintained.
-#[must_use]
 pub fn declines_lease(records: &[Maintenance], node: &str) -> bool {
     records.iter().any(|record| {
         let blocked = record.status.as_ref().is_some_and(|status| status.blocked_since.is_some());

@@ -32,7 +32,6 @@ pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
 /// The sources of a partial refresh before the next evictions. It covers the pods, their budgets, StatefulSets that are
 /// evicted one pod at a time, the halt, and the target node, which may have been uncordoned. Other facts may be a few
 /// seconds old.
-#[must_use]
 pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> RequiredFacts {
     let mut sources =
         BTreeSet::from([SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::ConfigMaps]);
@@ -43,7 +42,6 @@ pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> Req
 }
 
 /// The sources to read before calling [`super::step`]. `awaits` comes from the previous step.
-#[must_use]
 pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
     let phase = record.phase();
     let mut sources = moment_of(phase).map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));

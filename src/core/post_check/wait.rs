@@ -26,13 +26,11 @@ pub struct Wait {
 
 impl Wait {
     /// Starts a wait.
-    #[must_use]
     pub const fn new(timeout: Duration, settle: Duration) -> Self {
         Self { timeout, settle, clear_since: None }
     }
 
     /// Since when the cluster has been healthy.
-    #[must_use]
     pub const fn clear_since(&self) -> Option<Duration> {
         self.clear_since
     }

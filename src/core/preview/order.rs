@@ -56,7 +56,6 @@ pub struct Candidates {
 }
 
 /// The nodes in the order in which they would be maintained. `all` names every node.
-#[must_use]
 pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
     let (waiting, in_flight, unknown) = match records(&input.facts.maintenances, input.now) {
         Err(why) => (Vec::new(), Vec::new(), Some(why)),

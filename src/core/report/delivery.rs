@@ -52,7 +52,6 @@ pub enum Attempt {
 }
 
 /// The next step for `receiver` and this outbox.
-#[must_use]
 pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
     for (index, entry) in outbox.iter().enumerate() {
         if entry.delivered_to.iter().any(|name| name == receiver) {
@@ -80,7 +79,6 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
 }
 
 /// Whether nothing is left to send to any receiver.
-#[must_use]
 pub fn is_settled(outbox: &[OutboxEntry], receivers: &[String], now: Timestamp) -> bool {
     receivers.iter().all(|receiver| next(outbox, receiver, now) == Next::Nothing)
 }

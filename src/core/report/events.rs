@@ -109,7 +109,6 @@ pub struct EventNote {
 
 impl EventNote {
     /// The namespace of the Event.
-    #[must_use]
     pub fn namespace(&self) -> &str {
         if self.regarding.namespace.is_empty() { "default" } else { &self.regarding.namespace }
     }
@@ -128,7 +127,6 @@ struct EventContent {
 }
 
 /// The Events for a status change.
-#[must_use]
 pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) -> Vec<EventNote> {
     let old_phase = old.map_or("", |status| status.phase.as_str());
     let mut content = Vec::new();
@@ -147,7 +145,6 @@ pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &Main
 }
 
 /// The Events for the gates that block a run before commit, each with its own reason.
-#[must_use]
 pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
     let before_commit = matches!(record.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
     let Some(since) = status.blocked_since.as_ref().and_then(Time::instant).filter(|_| before_commit) else {
@@ -186,7 +183,6 @@ fn describe_finding(finding: &FindingRecord) -> String {
 }
 
 /// The Event for an unreadable key in the leader's persisted state.
-#[must_use]
 pub fn unreadable(problem: &UnreadableKey, namespace: &str, uid: &str, at: Timestamp) -> EventNote {
     let regarding = Subject {
         api_version: "v1",
@@ -213,7 +209,6 @@ pub fn unreadable(problem: &UnreadableKey, namespace: &str, uid: &str, at: Times
 }
 
 /// The Event for a post-check or sweep report that is new or whose verdict differs from `before`.
-#[must_use]
 pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Timestamp) -> Option<EventNote> {
     let (status, verdict) = (report.status.as_ref()?, verdict_of(report));
     if before.status.is_some() && verdict_of(before) == verdict {

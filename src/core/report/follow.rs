@@ -21,13 +21,11 @@ pub struct Follow {
 
 impl Follow {
     /// Follows a run from its first event. Elapsed times are measured from `started_at`.
-    #[must_use]
     pub const fn from_start(started_at: Timestamp) -> Self {
         Self { started_at, last: None, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
     }
 
     /// Follows a run from its current state. Elapsed times are measured from `started_at`.
-    #[must_use]
     pub fn from_here(record: &Maintenance, started_at: Timestamp) -> Self {
         let last = record.status.as_ref().and_then(|status| status.timeline.last()).cloned();
         Self { started_at, last, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
@@ -91,7 +89,6 @@ impl Follow {
     }
 
     /// The live status line for a terminal: elapsed time, phase, and the deadline or what the run waits for.
-    #[must_use]
     pub fn live(&self, record: &Maintenance, now: Timestamp) -> String {
         let elapsed = self.elapsed(now);
         let Some(status) = &record.status else {

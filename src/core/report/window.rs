@@ -56,7 +56,6 @@ pub struct WindowInput<'a> {
 
 /// Whether the report can be created: no run that started in the window is still in progress. Held runs do not count,
 /// because they can stay held for days.
-#[must_use]
 pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
     let in_progress = |record: &&Maintenance| {
         let phase = record.phase();
@@ -66,7 +65,6 @@ pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
 }
 
 /// Builds the report status. It includes the queued notification, so that one write stores both.
-#[must_use]
 pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> MaintenanceReportStatus {
     let runs = runs(input);
     let skipped = skipped(input);
@@ -318,7 +316,6 @@ fn notification_text(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun
 }
 
 /// Returns the name of the report for an occurrence. It is deterministic, so that each occurrence has only one report.
-#[must_use]
 pub fn window_report_name(span: &WindowSpan) -> String {
     format!("window-{}", span.opening)
 }

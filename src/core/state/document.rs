@@ -6,9 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// Parses the last known good API servers, a JSON object that maps names to `host:port`.
-///
-/// # Errors
-/// If the text is not such an object.
+/// Fails if the text is not such an object.
 pub fn parse_api_servers(text: &str) -> Result<BTreeMap<String, String>, String> {
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
@@ -29,9 +27,7 @@ pub struct HealthyMatrix {
 
 impl HealthyMatrix {
     /// Parses the stored JSON.
-    ///
-    /// # Errors
-    /// If the text is not a valid document.
+    /// Fails if the text is not a valid document.
     pub fn parse(text: &str) -> Result<Self, String> {
         serde_json::from_str(text).map_err(|error| error.to_string())
     }
@@ -59,9 +55,7 @@ pub struct SinceEntry {
 
 impl SinceEntry {
     /// Parses the stored JSON list.
-    ///
-    /// # Errors
-    /// If the text is not a valid list of entries.
+    /// Fails if the text is not a valid list of entries.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         serde_json::from_str(text).map_err(|error| error.to_string())
     }

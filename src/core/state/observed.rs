@@ -46,7 +46,6 @@ pub struct ObservedGate {
 impl ObservedState {
     /// Collects observations from facts and findings. Findings count only at `start` and `settle`, the moments at which
     /// a gate runs all its checks.
-    #[must_use]
     pub fn of(facts: &Facts, evaluation: Option<(Moment, &[Finding])>, settings: &Settings, now: Timestamp) -> Self {
         let gates = match evaluation {
             Some((Moment::Start | Moment::Settle, findings)) => {
@@ -69,7 +68,6 @@ impl ObservedState {
     }
 
     /// Whether there is nothing to write.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }

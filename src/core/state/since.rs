@@ -104,7 +104,6 @@ pub struct FindingTimes(BTreeMap<(String, String, String), Timestamp>);
 impl FindingTimes {
     /// Loads the times from the ConfigMap `maint-state`. If it is unreadable, the result is empty and the gates report
     /// the error.
-    #[must_use]
     pub fn of(facts: &Facts, settings: &Settings) -> Self {
         let text = super::data_of(facts, settings).and_then(|data| data.get(names::STATE_SINCE_KEY));
         let entries = text.and_then(|text| SinceEntry::parse_list(text).ok()).unwrap_or_default();

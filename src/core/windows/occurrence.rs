@@ -29,13 +29,11 @@ pub struct Occurrence {
 
 impl Occurrence {
     /// Returns a stable ID made of the window name and the day, such as `nightly-2026-11-30`.
-    #[must_use]
     pub fn id(&self) -> String {
         format!("{}-{}", self.window, self.day)
     }
 
     /// Whether it is open at an instant.
-    #[must_use]
     pub fn contains(&self, at: Timestamp) -> bool {
         self.starts_at <= at && at < self.ends_at
     }
@@ -43,7 +41,6 @@ impl Occurrence {
 
 /// Returns the next `count` occurrences after `now`, earliest first, with ties in configuration order. There are fewer
 /// only without windows or at the end of the timestamp range.
-#[must_use]
 pub fn next_occurrences(windows: &[Window], now: Timestamp, count: u8) -> Vec<Occurrence> {
     let horizon = days_after(now, 7 * (i64::from(count) + SPARE_WEEKS));
     let mut found = occurrences(windows, now, horizon);
@@ -53,7 +50,6 @@ pub fn next_occurrences(windows: &[Window], now: Timestamp, count: u8) -> Vec<Oc
 }
 
 /// Returns the occurrences that ended after `from` and at or before `to`, sorted by end time.
-#[must_use]
 pub fn ended(windows: &[Window], from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
     let mut found = occurrences(windows, from, to);
     found.retain(|occurrence| occurrence.ends_at <= to);

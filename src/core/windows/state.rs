@@ -44,7 +44,6 @@ pub struct Closed {
 }
 
 /// Returns the state of the windows at `now`. `expected` is the expected duration of a run.
-#[must_use]
 pub fn state(windows: &[Window], expected: SignedDuration, now: Timestamp) -> WindowState {
     let ahead = occurrences(windows, now, days_after(now, MAX_PERIOD_DAYS));
     // The list is sorted by start time and has no past occurrences, so the first one opened first.

@@ -5,27 +5,23 @@ use jiff::Timestamp;
 use crate::config::Zone;
 
 /// Formats as `Mon 2026-11-30 23:00 CET (2026-11-30T22:00Z)`. The second part is omitted if the zone is UTC.
-#[must_use]
 pub fn local_and_utc(at: Timestamp, zone: &Zone) -> String {
     if *zone == Zone::UTC { local(at, zone) } else { format!("{} ({})", local(at, zone), utc_time(at)) }
 }
 
 /// `Mon 2026-11-30 23:00 CET`
-#[must_use]
 pub fn local(at: Timestamp, zone: &Zone) -> String {
     let format = if is_full_minute(at) { "%a %Y-%m-%d %H:%M %Z" } else { "%a %Y-%m-%d %H:%M:%S %Z" };
     at.to_zoned(zone.rules().clone()).strftime(format).to_string()
 }
 
 /// Formats as `Mon 23:00 CET`, for use next to a date.
-#[must_use]
 pub fn local_time(at: Timestamp, zone: &Zone) -> String {
     let format = if is_full_minute(at) { "%a %H:%M %Z" } else { "%a %H:%M:%S %Z" };
     at.to_zoned(zone.rules().clone()).strftime(format).to_string()
 }
 
 /// `2026-11-30T22:00Z`
-#[must_use]
 pub fn utc_time(at: Timestamp) -> String {
     at.strftime(if is_full_minute(at) { "%Y-%m-%dT%H:%MZ" } else { "%Y-%m-%dT%H:%M:%SZ" }).to_string()
 }

@@ -47,9 +47,7 @@ pub struct Access {
 
 impl Access {
     /// Loads the connection settings.
-    ///
-    /// # Errors
-    /// If there is no kubeconfig, the context does not exist, or certificate verification is disabled.
+    /// Fails if there is no kubeconfig, the context does not exist, or certificate verification is disabled.
     pub async fn load(options: &AccessOptions) -> Result<Self, ClientError> {
         let kubeconfig = match &options.kubeconfig {
             Some(path) => Some(Kubeconfig::read_from(path).map_err(bad_kubeconfig)?),
@@ -79,9 +77,7 @@ impl Access {
     }
 
     /// Applies maint's client settings to an existing configuration.
-    ///
-    /// # Errors
-    /// If the configuration disables certificate verification.
+    /// Fails if the configuration disables certificate verification.
     pub fn from_config(mut config: Config) -> Result<Self, ClientError> {
         if config.accept_invalid_certs {
             return Err(ClientError::Insecure { server: config.cluster_url.to_string() });
@@ -100,13 +96,11 @@ impl Access {
     }
 
     /// Returns the URL of the configured server, which is a load balancer or an API server.
-    #[must_use]
     pub fn server(&self) -> String {
         self.config.cluster_url.to_string()
     }
 
     /// Describes the cluster for display, such as `context k3s (https://10.0.0.1:6443/)`.
-    #[must_use]
     pub fn source(&self) -> String {
         format!("{} ({})", self.name, self.server())
     }
@@ -128,9 +122,7 @@ impl Access {
     }
 
     /// Builds the general client.
-    ///
-    /// # Errors
-    /// If the client cannot be built.
+    /// Fails if the client cannot be built.
     pub fn client(&self) -> Result<kube::Client, ClientError> {
         map_build_error(kube::Client::try_from(self.config.clone()), &self.config)
     }

@@ -90,13 +90,11 @@ fn list(names: &[String]) -> String {
 impl ClientError {
     /// Whether a retry may succeed. A server that is starting may not yet respond, have its certificate, or
     /// authenticate clients. Kubeconfig errors are permanent.
-    #[must_use]
     pub const fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Tls { .. } | Self::Forbidden { .. })
     }
 
     /// Returns the label used in metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
             Self::NoKubeconfig { .. } => "no-kubeconfig",
@@ -113,7 +111,6 @@ impl ClientError {
     }
 
     /// Returns a one-line remedy for the user.
-    #[must_use]
     pub fn remedy(&self) -> String {
         match self {
             Self::NoKubeconfig { .. } => {

@@ -37,7 +37,6 @@ pub enum Exchange {
 
 impl Exchange {
     /// Converts the result to the form that `maint_core` classifies.
-    #[must_use]
     pub fn into_answer(self) -> ProbeResult {
         match self {
             Self::Complete { head, body, .. } => ProbeResult::Response(Response {

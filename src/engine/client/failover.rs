@@ -41,7 +41,6 @@ pub struct EndpointAttempt {
 
 impl EndpointAttempt {
     /// Returns the index of the endpoint, or `None` if there are no endpoints.
-    #[must_use]
     pub const fn index(&self) -> Option<usize> {
         self.position.checked_rem(self.endpoints)
     }
@@ -71,7 +70,6 @@ pub struct Failover {
 
 impl Failover {
     /// Builds a client that starts with the first endpoint. Without endpoints, every request fails.
-    #[must_use]
     pub fn client(endpoints: Vec<kube::Client>) -> kube::Client {
         kube::Client::new(Self { endpoints: Arc::new(endpoints), rotation: Rotation::default() }, "default")
     }

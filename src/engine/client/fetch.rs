@@ -11,9 +11,6 @@ const BODY_LIMIT: usize = 4 * 1024 * 1024;
 /// Fetches a URL without retries, redirects or a proxy. The caller sets the timeout.
 pub trait Fetch: Send + Sync + 'static {
     /// Returns the status code and the body.
-    ///
-    /// # Errors
-    /// A message, if no complete response arrived.
     fn get(&self, url: &str) -> impl Future<Output = Result<(u16, Vec<u8>), String>> + Send;
 }
 

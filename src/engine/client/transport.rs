@@ -39,7 +39,6 @@ pub enum FailureClass {
 }
 
 /// Classifies a client error.
-#[must_use]
 pub fn classify(error: &kube::Error) -> Failure {
     let mut class = match error {
         kube::Error::Auth(_) => FailureClass::Credentials,

@@ -14,9 +14,7 @@ use tower::{BoxError, ServiceBuilder};
 
 /// Builds a client with kube's layers and the configured timeouts. It ignores the proxy and retry settings, so that
 /// each request goes directly to one server.
-///
-/// # Errors
-/// If the certificates, keys or credentials are unusable. No request is sent.
+/// Fails if the certificates, keys or credentials are unusable. No request is sent.
 pub(super) fn unpooled(config: &Config) -> kube::Result<kube::Client> {
     let mut connector = TimeoutConnector::new(config.rustls_https_connector()?);
     connector.set_connect_timeout(config.connect_timeout);

@@ -81,13 +81,11 @@ impl Dispatcher {
     }
 
     /// Whether every notification of a status was delivered or given up for every receiver.
-    #[must_use]
     pub fn is_settled(&self, status: Option<&MaintenanceStatus>, now: Timestamp) -> bool {
         status.is_none_or(|status| self.are_settled(&status.outbox, now))
     }
 
     /// Like [`Self::is_settled`], for a list of outbox entries.
-    #[must_use]
     pub fn are_settled(&self, outbox: &[OutboxEntry], now: Timestamp) -> bool {
         delivery::is_settled(outbox, &self.receivers, now)
     }
@@ -103,7 +101,6 @@ pub struct Outbox {
 
 impl Outbox {
     /// Creates the outbox for an object. `wake` is notified when a result arrives.
-    #[must_use]
     pub fn new(dispatcher: Arc<Dispatcher>, record: String, wake: Arc<Notify>) -> Self {
         dispatcher.with(|boxes| boxes.insert(record.clone(), Mailbox { outcomes: Vec::new(), wake }));
         Self { dispatcher, record, unwritten: Vec::new() }
@@ -148,13 +145,11 @@ impl Outbox {
     }
 
     /// Whether all notifications are settled and all results are written.
-    #[must_use]
     pub fn is_settled(&self, status: Option<&MaintenanceStatus>, now: Timestamp) -> bool {
         self.unwritten.is_empty() && self.dispatcher.is_settled(status, now)
     }
 
     /// Like [`Self::is_settled`], for a list of outbox entries.
-    #[must_use]
     pub fn are_settled(&self, outbox: &[OutboxEntry], now: Timestamp) -> bool {
         self.unwritten.is_empty() && self.dispatcher.are_settled(outbox, now)
     }

@@ -18,15 +18,11 @@ const MAX_PAGES: usize = 100;
 /// Reads Maintenances.
 pub trait Records: Send + Sync {
     /// Returns the latest version of a Maintenance, or `None` if it does not exist.
-    ///
-    /// # Errors
-    /// If the read failed. The caller must not assume that the Maintenance is gone.
+    /// Fails if the read failed. The caller must not assume that the Maintenance is gone.
     fn get(&self, name: &str) -> impl Future<Output = Result<Option<Maintenance>, WriteError>> + Send;
 
     /// Lists the Maintenances, optionally including finished ones. Malformed ones are logged and skipped.
-    ///
-    /// # Errors
-    /// If the list failed.
+    /// Fails if the list failed.
     fn list(&self, include_finished: bool) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send;
 }
 
@@ -39,7 +35,6 @@ pub struct KubeRecords {
 
 impl KubeRecords {
     /// Creates a reader.
-    #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
     }
@@ -50,9 +45,7 @@ impl KubeRecords {
     }
 
     /// Lists the Maintenances, optionally including finished ones, with an error message for each malformed one.
-    ///
-    /// # Errors
-    /// If the list failed.
+    /// Fails if the list failed.
     pub async fn all(&self, include_finished: bool) -> Result<(Vec<Maintenance>, Vec<String>), WriteError> {
         let selector = if include_finished {
             ""

@@ -151,7 +151,6 @@ pub struct KubeWatches(kube::Client);
 
 impl KubeWatches {
     /// Watches through this client.
-    #[must_use]
     pub const fn new(client: kube::Client) -> Self {
         Self(client)
     }
@@ -225,7 +224,6 @@ fn parse_event(line: &[u8]) -> Option<WatchEvent> {
 
 impl WatchEvent {
     /// Builds the event for an object. Returns `None` if the object has no name.
-    #[must_use]
     pub fn of(object: &Value, gone: bool) -> Option<Self> {
         let metadata = object.get("metadata")?;
         let name = metadata.get("name")?.as_str()?;

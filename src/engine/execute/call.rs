@@ -32,7 +32,6 @@ pub enum BodyFormat {
 
 impl BodyFormat {
     /// Returns the value of `Content-Type`.
-    #[must_use]
     pub const fn media_type(self) -> &'static str {
         match self {
             Self::Json => "application/json",
@@ -126,7 +125,6 @@ pub struct KubeCalls {
 
 impl KubeCalls {
     /// Wraps a client.
-    #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
     }
@@ -215,9 +213,7 @@ async fn exchange_once(
 }
 
 /// Returns the items of a list page and the continue token, which is empty on the last page.
-///
-/// # Errors
-/// If the page is not a list of this kind. A missing `items` field is an error, not an empty list.
+/// Fails if the page is not a list of this kind. A missing `items` field is an error, not an empty list.
 pub(crate) fn page_of<'p>(page: &'p Value, kind: &str) -> Result<(&'p [Value], &'p str), WriteError> {
     let found = page.get("kind").and_then(Value::as_str).unwrap_or("no kind");
     if found != kind {
@@ -234,7 +230,6 @@ pub(crate) fn name_in(item: &Value) -> &str {
 }
 
 /// Returns the message of a Status. It appends the causes that name the budget which refused an eviction.
-#[must_use]
 pub fn message_of(status: &Value) -> Option<String> {
     let message = status.get("message").and_then(Value::as_str)?;
     let causes = status.pointer("/details/causes").and_then(Value::as_array).into_iter().flatten();

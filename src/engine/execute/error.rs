@@ -43,7 +43,6 @@ pub enum WriteError {
 
 impl WriteError {
     /// Returns the label used in metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
             Self::NotLeading(_) => "not-leading",
@@ -59,7 +58,6 @@ impl WriteError {
     }
 
     /// Returns the API server's message if it rejected the request.
-    #[must_use]
     pub fn rejection(&self) -> Option<&str> {
         match self {
             Self::NotFound(message)
@@ -84,7 +82,6 @@ impl WriteError {
     }
 
     /// Classifies a response by its status code and message.
-    #[must_use]
     pub fn from_response(code: u16, message: String) -> Self {
         match code {
             401 | 403 => Self::Forbidden(message),

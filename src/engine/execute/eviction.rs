@@ -100,7 +100,6 @@ fn body(eviction: &Eviction) -> Value {
 }
 
 /// Classifies the response to an eviction.
-#[must_use]
 pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
     let status = reply.document.as_deref();
     let text = |pointer: &str| status.and_then(|status| status.pointer(pointer)).and_then(Value::as_str);

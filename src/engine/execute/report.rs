@@ -23,9 +23,7 @@ const MAX_PAGES: usize = 50;
 /// Reads and writes reports. It is used as a trait object, so that callers need no type parameter for it.
 pub trait Reports: Send + Sync {
     /// Lists all reports. Malformed ones are logged and skipped.
-    ///
-    /// # Errors
-    /// If the list failed.
+    /// Fails if the list failed.
     fn list(&self) -> BoxFuture<'_, Result<Vec<MaintenanceReport>, WriteError>>;
 
     /// Creates a report. The API server ignores its status.
@@ -72,7 +70,6 @@ pub struct KubeReports<C = KubeCalls> {
 
 impl KubeReports {
     /// Creates an instance. The client must have retries disabled.
-    #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self::with_calls(KubeCalls::new(client, clock))
     }
@@ -80,7 +77,6 @@ impl KubeReports {
 
 impl<C> KubeReports<C> {
     /// Creates an instance that uses `calls`.
-    #[must_use]
     pub const fn with_calls(calls: C) -> Self {
         Self { calls }
     }
@@ -113,9 +109,7 @@ impl<C: Calls> KubeReports<C> {
     }
 
     /// Lists all reports, with an error message for each malformed one.
-    ///
-    /// # Errors
-    /// If the list failed.
+    /// Fails if the list failed.
     pub async fn all(&self) -> Result<(Vec<MaintenanceReport>, Vec<String>), WriteError> {
         let (mut reports, mut malformed) = (Vec::new(), Vec::new());
         let mut next = String::new();

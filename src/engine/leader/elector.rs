@@ -52,7 +52,6 @@ pub enum ElectionError {
 
 impl ElectionError {
     /// Returns the label used in metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
             Self::Settings(_) => "settings",
@@ -82,47 +81,37 @@ enum Command {
 
 impl Candidacy {
     /// Returns the identity: the pod name, `_` and a random suffix for this process.
-    #[must_use]
     pub fn identity(&self) -> &str {
         &self.identity
     }
 
     /// Subscribes to the leadership state.
-    #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
     }
 
     /// While abstaining, the candidate leaves a released Lease to others but still acquires an expired one. A leader
     /// remains the leader until it releases.
-    ///
-    /// # Errors
-    /// If the election has stopped.
+    /// Fails if the election has stopped.
     pub async fn abstain(&self, abstains: bool) -> Result<(), ElectionStopped> {
         self.commands.send(Command::Abstain(abstains)).await.map_err(|_| ElectionStopped)
     }
 
     /// Reports the highest term found in stored objects. The next term is higher, even if the Lease was deleted.
-    ///
-    /// # Errors
-    /// If the election has stopped.
+    /// Fails if the election has stopped.
     pub async fn known_term(&self, term: Term) -> Result<(), ElectionStopped> {
         self.commands.send(Command::KnownTerm(term)).await.map_err(|_| ElectionStopped)
     }
 
     /// Releases the Lease and remains a candidate. **Call this only after all guarded work has stopped.** It
     /// invalidates the guard, and another replica may act before it returns.
-    ///
-    /// # Errors
-    /// If the election has stopped.
+    /// Fails if the election has stopped.
     pub async fn release(&self) -> Result<Release, ElectionStopped> {
         self.leave(false).await
     }
 
     /// Releases the Lease and ends the candidacy. **Call this only after all guarded work has stopped.**
-    ///
-    /// # Errors
-    /// If the election has already stopped.
+    /// Fails if the election has already stopped.
     pub async fn resign(&self) -> Result<Release, ElectionStopped> {
         self.leave(true).await
     }
@@ -135,9 +124,7 @@ impl Candidacy {
 }
 
 /// Joins the leader election for the Lease in `store`.
-///
-/// # Errors
-/// If the settings are invalid.
+/// Fails if the settings are invalid.
 pub fn start_election<S: LeaseStore>(
     env: &Env,
     store: S,

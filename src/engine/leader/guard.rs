@@ -55,7 +55,6 @@ pub enum NotLeading {
 
 impl NotLeading {
     /// Returns the label used in metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         match self {
             Self::Expired { .. } => "not-leading",
@@ -84,9 +83,7 @@ impl LeaseGuard {
     }
 
     /// Checks that the term lasts longer than `needed`. Call this just before each guarded call.
-    ///
-    /// # Errors
-    /// If the term has ended or may end before the call completes.
+    /// Fails if the term has ended or may end before the call completes.
     pub fn check(&self, needed: Duration) -> Result<Term, NotLeading> {
         let term = self.0.term;
         if self.0.token.is_cancelled() {
@@ -103,20 +100,17 @@ impl LeaseGuard {
     }
 
     /// Returns the term, which guarded writes carry as their fencing token.
-    #[must_use]
     pub fn term(&self) -> Term {
         self.0.term
     }
 
     /// Returns the API availability observed by this replica's Lease requests, including those before this term.
-    #[must_use]
     pub fn availability(&self) -> Availability {
         *self.0.availability.borrow()
     }
 
     /// Returns a token that is cancelled as soon as the term ends. Cancelling the returned token affects only its own
     /// tasks.
-    #[must_use]
     pub fn child_token(&self) -> CancellationToken {
         self.0.token.child_token()
     }

@@ -35,7 +35,6 @@ struct Current {
 
 impl KubernetesLease {
     /// Creates the store without sending a request. The endpoints are tried in round-robin order.
-    #[must_use]
     pub fn new(namespace: impl Into<String>, sources: Vec<ClientSource>) -> Self {
         Self { namespace: namespace.into(), sources, current: Mutex::new(Current::default()) }
     }
@@ -128,7 +127,6 @@ fn parameters() -> PostParams {
 }
 
 /// Builds the Lease for a write. With `replaced`, it targets exactly that version and preserves its metadata.
-#[must_use]
 pub fn lease_of(namespace: &str, record: &LeaseRecord, replaced: Option<(Version, ObjectMeta)>) -> Lease {
     let (name, namespace) = (Some(names::LEASE.to_owned()), Some(namespace.to_owned()));
     let metadata = match replaced {
@@ -162,9 +160,7 @@ fn encode(record: &LeaseRecord, metadata: ObjectMeta) -> Lease {
 }
 
 /// Parses a Lease. An invalid duration or term is tolerated, because elapsed time and the version decide.
-///
-/// # Errors
-/// If the UID or the resourceVersion is missing, because a write needs both as preconditions.
+/// Fails if the UID or the resourceVersion is missing, because a write needs both as preconditions.
 pub fn parse_lease(lease: &Lease) -> Result<ObservedLease, &'static str> {
     let spec = lease.spec.clone().unwrap_or_default();
     let uid = lease.metadata.uid.clone().ok_or("the Lease has no metadata.uid")?;

@@ -20,9 +20,7 @@ const QUEUE_CAPACITY: usize = 128;
 /// Posts Events. It is used as a trait object, so that callers need no type parameter for it.
 pub trait EventSink: Send + Sync + 'static {
     /// Posts one Event.
-    ///
-    /// # Errors
-    /// If the request failed. It is not retried.
+    /// Fails if the request failed. It is not retried.
     fn post_event<'a>(&'a self, note: &'a EventNote) -> BoxFuture<'a, Result<(), WriteError>>;
 }
 
@@ -88,7 +86,6 @@ impl Events {
     }
 
     /// Returns a handle that discards all Events.
-    #[must_use]
     pub fn disabled() -> Self {
         Self { queue: None, counts: Arc::default() }
     }
@@ -103,7 +100,6 @@ impl Events {
     }
 
     /// Returns the counts so far.
-    #[must_use]
     pub fn counts(&self) -> EventCounts {
         EventCounts {
             posted: self.counts.posted.load(Ordering::Relaxed),

@@ -46,9 +46,7 @@ const TEXT_BYTES: usize = 12_000;
 const RESPONSE_BYTES: usize = 256;
 
 /// Builds the receivers from the settings.
-///
-/// # Errors
-/// If a receiver's configuration is incomplete.
+/// Fails if a receiver's configuration is incomplete.
 pub fn receivers(settings: &Notify) -> Result<Vec<Receiver>, NotifyError> {
     settings.check()?;
     let slack = settings.slack.iter().map(|slack| {
@@ -202,7 +200,6 @@ fn truncate(text: &str) -> String {
 }
 
 /// Removes the URL, its parts and the signing key from an error message.
-#[must_use]
 pub fn redacted(text: String, url: &SecretString, key: Option<&SecretString>) -> String {
     let mut hidden = vec![url.expose_secret().to_owned()];
     if let Ok(url) = Url::parse(url.expose_secret()) {

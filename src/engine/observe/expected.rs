@@ -40,9 +40,7 @@ pub enum Origin {
 }
 
 /// Returns the expected API servers, sorted by name.
-///
-/// # Errors
-/// If the nodes or the last known good set could not be read, or if only the EndpointSlice lists a server.
+/// Fails if the nodes or the last known good set could not be read, or if only the EndpointSlice lists a server.
 pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer>, (FailureKind, String)> {
     let nodes = match &facts.nodes {
         Observation::Known { value, .. } => value,

@@ -36,7 +36,6 @@ impl std::fmt::Debug for KubeReader {
 
 impl KubeReader {
     /// Creates a reader.
-    #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
     }

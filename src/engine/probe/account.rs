@@ -51,7 +51,6 @@ pub struct ProbeServers {
 
 impl ProbeServers {
     /// Uses the credentials that `identity` selects. Tokens are requested on demand through `client`, in `namespace`.
-    #[must_use]
     pub fn new(access: &Access, identity: &ProbeIdentity, client: kube::Client, clock: Clock, namespace: &str) -> Self {
         match identity {
             ProbeIdentity::Own => access.clone().into(),
@@ -64,7 +63,6 @@ impl ProbeServers {
     }
 
     /// Describes where the cluster configuration came from, for messages.
-    #[must_use]
     pub fn source(&self) -> String {
         self.access.source()
     }

@@ -2,7 +2,6 @@
 
 /// Returns the (row, column) indexes to probe, in row order. Selects all cells if there is no target or the matrix has
 /// at most `full_limit` cells. Otherwise selects the target's column, and its row if it runs an API server.
-#[must_use]
 pub fn select_cells(
     server_nodes: &[Option<&str>],
     nodes: &[&str],

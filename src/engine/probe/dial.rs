@@ -20,7 +20,6 @@ const UNSERVED_PATH: &str = "maint-probe";
 
 impl ProbeRequest<'_> {
     /// The timeout of this request.
-    #[must_use]
     pub const fn timeout(&self) -> Duration {
         match self {
             Self::Readyz => READYZ_LIMIT,

@@ -87,13 +87,11 @@ struct ProbedCell {
 
 impl Prober {
     /// Creates a prober with the minimum `pod-log` period.
-    #[must_use]
     pub fn new(clock: Clock) -> Self {
         Self::with_period(clock, Duration::from_secs(MIN_PERIOD_SECONDS.unsigned_abs()))
     }
 
     /// Creates a prober with the given `pod-log` period.
-    #[must_use]
     pub fn with_period(clock: Clock, period: Duration) -> Self {
         let (pace, created) = (Mutex::new(RateLimiter::new(period)), clock.instant());
         Self { clock, paths: Mutex::default(), probe_ended: Notify::new(), rate_limiter: pace, created }

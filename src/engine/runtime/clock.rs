@@ -36,13 +36,11 @@ pub struct TimedOut {
 
 impl Clock {
     /// The machine's clock.
-    #[must_use]
     pub const fn real() -> Self {
         Self(Kind::Real)
     }
 
     /// A wall clock that starts at `start` and follows tokio's time, which tests pause.
-    #[must_use]
     pub fn simulated(start: Timestamp) -> Self {
         Self(Kind::Simulated { start, origin: tokio::time::Instant::now(), skew: SignedDuration::ZERO })
     }
@@ -59,7 +57,6 @@ impl Clock {
     }
 
     /// The wall time.
-    #[must_use]
     pub fn now(&self) -> Timestamp {
         match &self.0 {
             Kind::Real => Timestamp::now(),
@@ -71,7 +68,6 @@ impl Clock {
     }
 
     /// The monotonic time.
-    #[must_use]
     pub fn instant(&self) -> Instant {
         Instant(tokio::time::Instant::now())
     }
@@ -87,9 +83,7 @@ impl Clock {
     }
 
     /// Awaits a future for at most `limit`, then drops it.
-    ///
-    /// # Errors
-    /// If the future times out.
+    /// Fails if the future times out.
     pub async fn timeout<F: Future>(&self, limit: Duration, future: F) -> Result<F::Output, TimedOut> {
         tokio::time::timeout(limit, future).await.map_err(|_| TimedOut { limit })
     }
@@ -97,7 +91,6 @@ impl Clock {
 
 impl Instant {
     /// The time since `earlier`, or zero if `earlier` is later.
-    #[must_use]
     pub fn duration_since(self, earlier: Self) -> Duration {
         self.0.saturating_duration_since(earlier.0)
     }

@@ -17,13 +17,11 @@ const SUFFIX_ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 
 impl Rng {
     /// Creates a generator with a fixed seed.
-    #[must_use]
     pub fn seeded(seed: u64) -> Self {
         Self(Arc::new(AtomicU64::new(seed)))
     }
 
     /// Seeds the generator from the operating system, through the standard library's hash keys.
-    #[must_use]
     pub fn from_os() -> Self {
         Self::seeded(std::collections::hash_map::RandomState::new().build_hasher().finish())
     }
@@ -35,7 +33,6 @@ impl Rng {
     }
 
     /// The next 64 bits.
-    #[must_use]
     pub fn next(&self) -> u64 {
         let mut bits = self.0.fetch_add(GAMMA, Ordering::Relaxed).wrapping_add(GAMMA);
         bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -44,14 +41,12 @@ impl Rng {
     }
 
     /// A number below `bound`, or zero if `bound` is zero. The bias is below 2^-32 for all bounds that maint uses.
-    #[must_use]
     pub fn below(&self, bound: u64) -> u64 {
         let wide = u128::from(self.next()) * u128::from(bound);
         u64::try_from(wide >> 64).unwrap_or(0)
     }
 
     /// Adds a random amount of up to `percent` percent to `base`, so that clients do not act in lockstep.
-    #[must_use]
     pub fn jitter(&self, base: Duration, percent: u32) -> Duration {
         let span = base.saturating_mul(percent) / 100;
         let nanoseconds = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
@@ -59,7 +54,6 @@ impl Rng {
     }
 
     /// A random suffix for an object name.
-    #[must_use]
     pub fn suffix(&self, length: usize) -> String {
         let count = SUFFIX_ALPHABET.len() as u64;
         (0..length)

@@ -97,13 +97,11 @@ impl TaskOwner {
     }
 
     /// Returns a handle that pauses and resumes the tasks.
-    #[must_use]
     pub fn pause(&self) -> Pause {
         self.0.pause.clone()
     }
 
     /// Returns a handle that spawns tasks.
-    #[must_use]
     pub fn tasks(&self) -> Tasks {
         self.0.clone()
     }
@@ -116,9 +114,7 @@ impl TaskOwner {
     }
 
     /// Signals every task to stop and waits for them.
-    ///
-    /// # Errors
-    /// If tasks are still running after `limit`. They are then aborted.
+    /// Fails if tasks are still running after `limit`. They are then aborted.
     pub async fn stop(self, clock: &Clock, limit: Duration) -> Result<(), TimedOut> {
         self.0.stop.cancel();
         self.0.tracker.close();
@@ -145,13 +141,11 @@ impl Tasks {
     }
 
     /// A token that is cancelled when the owner signals its tasks to stop. Use a child token to stop only some of them.
-    #[must_use]
     pub fn stopping(&self) -> CancellationToken {
         self.stop.clone()
     }
 
     /// The number of running tasks.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.tracker.len()
     }

@@ -66,7 +66,6 @@ pub struct QueryHandler<P, F> {
 
 impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
     /// Creates the handler. A process needs only one.
-    #[must_use]
     pub fn new(port: P, fetch: F, settings: Arc<Settings>, env: Env) -> Arc<Self> {
         Arc::new(Self {
             port,
@@ -87,7 +86,6 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
     }
 
     /// The last response for each node, for `/status`.
-    #[must_use]
     pub fn status(&self) -> Value {
         self.cache().status()
     }

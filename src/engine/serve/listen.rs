@@ -34,9 +34,7 @@ const HEAD_BYTES: usize = 16 * 1024;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves on `address` until shutdown.
-///
-/// # Errors
-/// If the address cannot be bound.
+/// Fails if the address cannot be bound.
 pub async fn listen(env: Env, address: SocketAddr, router: Router) -> std::io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     tracing::info!(address = %listener.local_addr()?, "Listening");

@@ -65,9 +65,7 @@ pub enum ServeError {
 }
 
 /// Serves until the lease is lost or `stop` completes.
-///
-/// # Errors
-/// If the service cannot start.
+/// Fails if the service cannot start.
 pub async fn serve(
     env: Env,
     owner: TaskOwner,

@@ -83,9 +83,7 @@ where
     P: NotificationSender,
 {
     /// Runs until the lease is lost or the replica is shut down.
-    ///
-    /// # Errors
-    /// If the leader election settings are invalid.
+    /// Fails if the leader election settings are invalid.
     pub async fn run(self) -> Result<ReplicaEnd, ElectionError> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
         let names = receivers.iter().map(|receiver| receiver.name().to_owned()).collect();

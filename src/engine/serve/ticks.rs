@@ -22,7 +22,6 @@ pub struct TickError(#[from] JobSchedulerError);
 
 impl TickError {
     /// The label for metrics and Events.
-    #[must_use]
     pub const fn category(&self) -> &'static str {
         "ticks"
     }
@@ -33,9 +32,7 @@ pub struct Ticks(JobScheduler);
 
 impl Ticks {
     /// Starts the ticks. For production only, because they follow the real clock.
-    ///
-    /// # Errors
-    /// If the scheduler does not start. The caller can continue without ticks.
+    /// Fails if the scheduler does not start. The caller can continue without ticks.
     pub async fn start(wake: Arc<Notify>) -> Result<Self, TickError> {
         Self::with_schedule(EVERY_30_SECONDS, wake).await
     }

@@ -25,7 +25,6 @@ pub struct DeleteOptions {
 
 impl DeleteOptions {
     /// Parses a request body or the `deleteOptions` of an Eviction.
-    #[must_use]
     pub fn of(value: Option<&Value>) -> Self {
         let Some(value) = value else { return Self::default() };
         let text = |pointer: &str| value.at(pointer).and_then(Value::as_str).map(str::to_owned);
@@ -75,7 +74,6 @@ pub enum Deleted {
 
 impl Deleted {
     /// The last state of the object.
-    #[must_use]
     pub const fn object(&self) -> &Arc<Value> {
         match self {
             Self::Gone(object) | Self::Marked(object) => object,

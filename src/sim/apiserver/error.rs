@@ -29,7 +29,6 @@ pub enum StatusError {
 
 impl StatusError {
     /// An error without details.
-    #[must_use]
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self::Status { code, reason, message: message.into(), details: Map::new() }
     }
@@ -45,13 +44,11 @@ impl StatusError {
     }
 
     /// 404 for a missing object.
-    #[must_use]
     pub fn not_found(kind: &Kind, name: &str) -> Self {
         Self::of(kind, name, 404, "NotFound", format!("{} \"{name}\" not found", kind.qualified()))
     }
 
     /// 409 for a create whose name is taken.
-    #[must_use]
     pub fn already_exists(kind: &Kind, name: &str, deleting: bool) -> Self {
         let prefix = if deleting { "object is being deleted: " } else { "" };
         let message = format!("{prefix}{} \"{name}\" already exists", kind.qualified());
@@ -59,21 +56,18 @@ impl StatusError {
     }
 
     /// 409 for a conflicting write.
-    #[must_use]
     pub fn conflict(kind: &Kind, name: &str, why: &str) -> Self {
         let message = format!("Operation cannot be fulfilled on {} \"{name}\": {why}", kind.qualified());
         Self::of(kind, name, 409, "Conflict", message)
     }
 
     /// 409 for a stale resourceVersion.
-    #[must_use]
     pub fn stale(kind: &Kind, name: &str) -> Self {
         let why = "the object has been modified; please apply your changes to the latest version and try again";
         Self::conflict(kind, name, why)
     }
 
     /// 422 for an invalid field.
-    #[must_use]
     pub fn invalid(kind: &Kind, name: &str, field: &str, why: &str) -> Self {
         let message = format!("{} \"{name}\" is invalid: {field}: {why}", kind.qualified_kind());
         let mut refusal = Self::of(kind, name, 422, "Invalid", message);
@@ -86,19 +80,16 @@ impl StatusError {
     }
 
     /// 422 for a JSON patch that does not apply. kube-apiserver 1.34.4 uses one generic message for every cause.
-    #[must_use]
     pub fn patch_failed() -> Self {
         Self::new(422, "Invalid", "the server rejected our request due to an error in our request")
     }
 
     /// 404 for an unknown path in a built-in group. An unknown group gets plain text instead.
-    #[must_use]
     pub fn no_such_resource() -> Self {
         Self::new(404, "NotFound", "the server could not find the requested resource")
     }
 
     /// 422 for an update without a required resourceVersion. The message names the resource, not the kind.
-    #[must_use]
     pub fn revision_required(kind: &Kind, name: &str) -> Self {
         let why = "Invalid value: 0: must be specified for an update";
         let message = format!("{} \"{name}\" is invalid: metadata.resourceVersion: {why}", kind.qualified());
@@ -111,19 +102,16 @@ impl StatusError {
     }
 
     /// 400.
-    #[must_use]
     pub fn bad_request(message: impl Into<String>) -> Self {
         Self::new(400, "BadRequest", message)
     }
 
     /// 410 for a compacted revision.
-    #[must_use]
     pub fn expired(asked: u64, oldest: u64) -> Self {
         Self::new(410, "Expired", format!("too old resource version: {asked} ({oldest})"))
     }
 
     /// 403 for a create in a terminating namespace (`NamespaceLifecycle`).
-    #[must_use]
     pub fn namespace_terminating(kind: &Kind, name: &str, namespace: &str) -> Self {
         let why = format!("unable to create new content in namespace {namespace} because it is being terminated");
         let message = format!("{} \"{name}\" is forbidden: {why}", kind.qualified());
@@ -137,7 +125,6 @@ impl StatusError {
     }
 
     /// 403 for a PodDisruptionBudget with an invalid status. The message names the resource in the singular.
-    #[must_use]
     pub fn budget_forbidden(name: &str, why: &str) -> Self {
         let message = format!("poddisruptionbudget.policy \"{name}\" is forbidden: {why}");
         let mut refusal = Self::new(403, "Forbidden", message);
@@ -150,7 +137,6 @@ impl StatusError {
     }
 
     /// 429 from a PodDisruptionBudget. `retry_after` is nonzero only while the controller has not caught up.
-    #[must_use]
     pub fn budget(cause: &str, retry_after: u64) -> Self {
         let mut details = Map::new();
         details.insert("causes".to_owned(), json!([{"reason": "DisruptionBudget", "message": cause}]));
@@ -166,7 +152,6 @@ impl StatusError {
     }
 
     /// 429 that is not caused by a budget, with a retry after one second.
-    #[must_use]
     pub fn throttled(message: &str) -> Self {
         let mut refusal = Self::new(429, "TooManyRequests", message);
         if let Self::Status { details, .. } = &mut refusal {
@@ -176,7 +161,6 @@ impl StatusError {
     }
 
     /// HTTP code.
-    #[must_use]
     pub const fn code(&self) -> u16 {
         match self {
             Self::Status { code, .. } => *code,
@@ -186,7 +170,6 @@ impl StatusError {
     }
 
     /// `details.retryAfterSeconds`, which the real server also sends as the `Retry-After` header.
-    #[must_use]
     pub fn retry_after(&self) -> Option<u64> {
         match self {
             Self::Status { details, .. } => details.get("retryAfterSeconds").and_then(Value::as_u64),
@@ -196,7 +179,6 @@ impl StatusError {
     }
 
     /// The JSON body; `None` for plain-text errors.
-    #[must_use]
     pub fn body(&self) -> Option<Value> {
         let Self::Status { code, reason, message, details } = self else { return None };
         let mut body = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",

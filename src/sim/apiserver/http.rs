@@ -53,7 +53,6 @@ pub struct Server {
 
 impl Server {
     /// Whether the server is unreachable.
-    #[must_use]
     pub fn is_cut(&self) -> bool {
         self.down || self.cut != Cut::No
     }
@@ -119,7 +118,6 @@ impl std::fmt::Debug for Cluster {
 
 impl Cluster {
     /// A cluster with `servers` API servers over an empty store.
-    #[must_use]
     pub fn new(seed: u64, clock: Clock, servers: usize) -> Arc<Self> {
         let server =
             |index: usize| Server { address: format!("10.0.0.{}", index + 1), ready: true, ..Server::default() };
@@ -144,26 +142,22 @@ impl Cluster {
     }
 
     /// The clock.
-    #[must_use]
     pub const fn clock(&self) -> Clock {
         self.clock
     }
 
     /// The API server that listens at `host:port` or a bare address.
-    #[must_use]
     pub fn server_at(&self, address: &str) -> Option<usize> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         self.lock().servers.iter().position(|server| server.address == host)
     }
 
     /// The service of one API server. `client` identifies the caller in the trace and for fault injection.
-    #[must_use]
     pub fn service(self: &Arc<Self>, server: usize, client: &str) -> ApiService {
         ApiService::new(Arc::clone(self), server, client)
     }
 
     /// The real client over [`Self::service`].
-    #[must_use]
     pub fn client(self: &Arc<Self>, server: usize, client: &str) -> kube::Client {
         kube::Client::new(self.service(server, client), "default")
     }
@@ -188,7 +182,6 @@ impl Cluster {
     }
 
     /// The hash over the trace so far.
-    #[must_use]
     pub fn trace_hash(&self) -> u64 {
         self.lock().trace.hash()
     }

@@ -37,7 +37,6 @@ pub struct Resource {
 
 impl Resource {
     /// Creates a resource identifier.
-    #[must_use]
     pub fn new(group: &str, resource: &str) -> Self {
         Self { group: group.to_owned(), resource: resource.to_owned() }
     }
@@ -45,25 +44,21 @@ impl Resource {
 
 impl Kind {
     /// `resource.group`, or just the resource for the core group, as used in error messages.
-    #[must_use]
     pub fn qualified(&self) -> String {
         if self.group.is_empty() { self.resource.clone() } else { format!("{}.{}", self.resource, self.group) }
     }
 
     /// `Kind.group`, as used in validation errors.
-    #[must_use]
     pub fn qualified_kind(&self) -> String {
         if self.group.is_empty() { self.kind.clone() } else { format!("{}.{}", self.kind, self.group) }
     }
 
     /// `group/version`
-    #[must_use]
     pub fn api_version(&self) -> String {
         if self.group.is_empty() { self.version.clone() } else { format!("{}/{}", self.group, self.version) }
     }
 
     /// The resource under which its objects are stored.
-    #[must_use]
     pub fn stored_as(&self) -> Resource {
         Resource::new(&self.group, &self.resource)
     }
@@ -138,25 +133,21 @@ impl Kinds {
     }
 
     /// Finds the kind for a request path.
-    #[must_use]
     pub fn find(&self, group: &str, version: &str, resource: &str) -> Option<&Kind> {
         self.0.get(&(group.to_owned(), version.to_owned(), resource.to_owned()))
     }
 
     /// Whether a group version is built in. The real server returns a JSON 404 for unknown resources in such a group.
-    #[must_use]
     pub fn is_built_in(&self, group: &str, version: &str) -> bool {
         self.0.values().any(|kind| !kind.custom && kind.group == group && kind.version == version)
     }
 
     /// Any version of a resource, for messages and for writes that bypass the API.
-    #[must_use]
     pub fn any_version(&self, resource: &Resource) -> Option<&Kind> {
         self.0.values().find(|kind| kind.group == resource.group && kind.resource == resource.resource)
     }
 
     /// The kind that an object names by `apiVersion` and `kind`.
-    #[must_use]
     pub fn of_object(&self, object: &Value) -> Option<&Kind> {
         let api_version = object.get("apiVersion")?.as_str()?;
         let name = object.get("kind")?.as_str()?;
@@ -170,7 +161,6 @@ impl Kinds {
 }
 
 /// The kinds that a CustomResourceDefinition serves. An incomplete definition serves none.
-#[must_use]
 pub fn of_definition(definition: &Value) -> Vec<Kind> {
     let text = |pointer: &str| definition.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     let (Some(group), Some(kind), Some(resource)) =

@@ -55,9 +55,7 @@ pub struct ServerLink<'a> {
 
 impl ServerLink<'_> {
     /// Sends a request, applying any injected fault.
-    ///
-    /// # Errors
-    /// If the connection is refused or reset.
+    /// Fails if the connection is refused or reset.
     pub async fn send<S: ServerCall>(self, request: &S) -> Result<S::Response, ErrorKind> {
         self.wait_while_frozen().await;
         let queue = self.cluster.lock().queue(self.now());

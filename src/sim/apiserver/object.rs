@@ -33,80 +33,67 @@ impl At for Value {
 }
 
 /// RFC 3339 in whole seconds, as `metav1.Time`.
-#[must_use]
 pub fn seconds(at: Timestamp) -> String {
     Timestamp::from_second(at.as_second()).unwrap_or(at).to_string()
 }
 
 /// RFC 3339 in microseconds, as `metav1.MicroTime`.
-#[must_use]
 pub fn micros(at: Timestamp) -> String {
     format!("{at:.6}")
 }
 
 /// The timestamp in a field, if present and valid.
-#[must_use]
 pub fn time(object: &Value, pointer: &str) -> Option<Timestamp> {
     object.at(pointer)?.as_str()?.parse().ok()
 }
 
 /// The string in a field, or "" if there is none.
-#[must_use]
 pub fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object.at(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// `metadata.name`
-#[must_use]
 pub fn name(object: &Value) -> &str {
     text(object, "/metadata/name")
 }
 
 /// `metadata.namespace`
-#[must_use]
 pub fn namespace(object: &Value) -> &str {
     text(object, "/metadata/namespace")
 }
 
 /// `metadata.uid`
-#[must_use]
 pub fn uid(object: &Value) -> &str {
     text(object, "/metadata/uid")
 }
 
 /// `metadata.resourceVersion`
-#[must_use]
 pub fn revision(object: &Value) -> &str {
     text(object, "/metadata/resourceVersion")
 }
 
 /// The value of an annotation.
-#[must_use]
 pub fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object.at("/metadata/annotations")?.get(key)?.as_str()
 }
 
 /// Whether it is being deleted.
-#[must_use]
 pub fn is_deleting(object: &Value) -> bool {
     object.at("/metadata/deletionTimestamp").is_some_and(|value| !value.is_null())
 }
 
 /// Whether the object has finalizers.
-#[must_use]
 pub fn has_finalizers(object: &Value) -> bool {
     object.at("/metadata/finalizers").and_then(Value::as_array).is_some_and(|list| !list.is_empty())
 }
 
 /// The condition of a type in `status.conditions`.
-#[must_use]
 pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     let conditions = object.at("/status/conditions")?.as_array()?;
     conditions.iter().find(|condition| condition.get("type").and_then(Value::as_str) == Some(kind))
 }
 
 /// Whether the condition of a type is True.
-#[must_use]
 pub fn is_true(object: &Value, kind: &str) -> bool {
     condition(object, kind).is_some_and(|condition| text(condition, "/status") == "True")
 }

@@ -27,7 +27,6 @@ pub enum KubeletPath {
 const HANG_SECONDS: u64 = 44;
 
 /// Responds to `GET nodes/N/proxy/TAIL` for an existing node. `address` is the kubelet's address.
-#[must_use]
 pub fn respond(cell: KubeletPath, tail: &str, upgrade: bool, address: &str) -> ServerResponse {
     if upgrade { fresh(cell, tail, address) } else { pooled(cell, tail, address) }
 }

@@ -60,7 +60,6 @@ pub struct Request {
 
 impl Request {
     /// Parses a method, path and query.
-    #[must_use]
     pub fn new(method: &str, path: &str, query: &str) -> Self {
         Self {
             method: method.to_owned(),
@@ -77,7 +76,6 @@ impl Request {
     }
 
     /// The authorization verb: get, list, watch, create, update, patch, delete or deletecollection.
-    #[must_use]
     pub fn verb(&self) -> &'static str {
         let collection = matches!(&self.target, Target::Resource { name, .. } if name.is_empty());
         match self.method.as_str() {
@@ -98,25 +96,21 @@ impl Request {
     }
 
     /// Whether it may change something.
-    #[must_use]
     pub fn is_mutating(&self) -> bool {
         !matches!(self.verb(), "get" | "list" | "watch")
     }
 
     /// Whether it is an eviction.
-    #[must_use]
     pub fn is_eviction(&self) -> bool {
         self.path.ends_with("/eviction")
     }
 
     /// A query parameter, or "" if it is absent.
-    #[must_use]
     pub fn parameter(&self, key: &str) -> &str {
         self.query.get(key).map_or("", String::as_str)
     }
 
     /// The field manager: the `fieldManager` parameter, or the user agent up to its first slash.
-    #[must_use]
     pub fn manager(&self) -> String {
         match self.parameter("fieldManager") {
             "" => self.user_agent.split('/').next().unwrap_or_default().to_owned(),
@@ -137,13 +131,11 @@ impl Request {
     }
 
     /// The body as shared JSON; `None` if it is not valid JSON.
-    #[must_use]
     pub fn shared_json(&self) -> Option<Arc<Value>> {
         self.document.clone().or_else(|| self.json().ok().map(Arc::new))
     }
 
     /// Whether there is no body.
-    #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.body.is_empty() && self.document.is_none()
     }
@@ -209,26 +201,22 @@ pub struct ServerResponse {
 
 impl ServerResponse {
     /// JSON.
-    #[must_use]
     pub fn json(code: u16, value: &Value) -> Self {
         Self::bytes(code, value.to_string().into_bytes())
     }
 
     /// Serialized JSON.
-    #[must_use]
     pub const fn bytes(code: u16, bytes: Vec<u8>) -> Self {
         Self { code, payload: Payload::Json(bytes), audit_id: true, retry_after: None, delay: Some(Duration::ZERO) }
     }
 
     /// Plain text.
-    #[must_use]
     pub fn text(code: u16, text: &str) -> Self {
         let payload = Payload::Text(text.to_owned());
         Self { code, payload, audit_id: true, retry_after: None, delay: Some(Duration::ZERO) }
     }
 
     /// A successful `Status`.
-    #[must_use]
     pub fn success(code: u16, details: Value) -> Self {
         let mut status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"});
         if let Some(map) = status.as_object_mut() {

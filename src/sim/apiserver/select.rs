@@ -32,7 +32,6 @@ impl Labels {
     }
 
     /// From a `LabelSelector` object: `{}` selects everything, null or absent nothing (policy/v1).
-    #[must_use]
     pub fn of_object(selector: Option<&Value>) -> Option<Self> {
         let selector = selector.filter(|value| !value.is_null())?;
         let mut found = Vec::new();
@@ -57,7 +56,6 @@ impl Labels {
     }
 
     /// From a plain map, as `Service.spec.selector`; an empty or absent one selects nothing.
-    #[must_use]
     pub fn of_map(map: Option<&Value>) -> Option<Self> {
         let map = map?.as_object().filter(|map| !map.is_empty())?;
         let pair = |(key, value): (&String, &Value)| {
@@ -67,13 +65,11 @@ impl Labels {
     }
 
     /// Whether nothing is required.
-    #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether an object's labels satisfy it.
-    #[must_use]
     pub fn matches(&self, object: &Value) -> bool {
         let labels = object.at("/metadata/labels");
         let label = |key: &str| labels.and_then(|labels| labels.get(key)).and_then(Value::as_str);
@@ -157,19 +153,16 @@ impl Fields {
     }
 
     /// Whether nothing is required.
-    #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether an object's fields satisfy it.
-    #[must_use]
     pub fn matches(&self, object: &Value) -> bool {
         self.0.iter().all(|(path, value, expected)| (field(object, path) == *value) == *expected)
     }
 
     /// The name that the selector requires, if any.
-    #[must_use]
     pub fn name(&self) -> Option<&str> {
         self.0
             .iter()
@@ -196,7 +189,6 @@ fn field(object: &Value, path: &str) -> String {
 }
 
 /// The fields that a resource supports in selectors.
-#[must_use]
 pub fn selectable(group: &str, resource: &str) -> &'static [&'static str] {
     match (group, resource) {
         ("", "pods") => &[

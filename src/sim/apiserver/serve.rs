@@ -18,9 +18,7 @@ use super::service::ApiService;
 const CONNECTIONS: usize = 200;
 
 /// Serves one API server until the future is dropped. The client name is the user agent up to its first slash.
-///
-/// # Errors
-/// If accepting a connection fails.
+/// Fails if accepting a connection fails.
 pub async fn serve(listener: TcpListener, service: ApiService) -> io::Result<()> {
     let mut connections = JoinSet::new();
     loop {
@@ -31,9 +29,7 @@ pub async fn serve(listener: TcpListener, service: ApiService) -> io::Result<()>
 }
 
 /// Like [`serve`], with TLS.
-///
-/// # Errors
-/// If accepting a connection fails.
+/// Fails if accepting a connection fails.
 pub async fn serve_tls(listener: TcpListener, service: ApiService, acceptor: TlsAcceptor) -> io::Result<()> {
     let mut connections = JoinSet::new();
     loop {
@@ -67,9 +63,7 @@ async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, service: 
 }
 
 /// Listens on a free loopback port.
-///
-/// # Errors
-/// If binding fails.
+/// Fails if binding fails.
 pub async fn listen() -> io::Result<(TcpListener, SocketAddr)> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
     let address = listener.local_addr()?;

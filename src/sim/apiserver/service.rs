@@ -30,7 +30,6 @@ pub struct ApiService {
 
 impl ApiService {
     /// Creates the service. `client` identifies the caller in the trace and for fault injection.
-    #[must_use]
     pub fn new(cluster: Arc<Cluster>, server: usize, client: &str) -> Self {
         Self { cluster, server, client: client.to_owned(), user: client.to_owned() }
     }
@@ -50,9 +49,7 @@ impl ApiService {
     }
 
     /// Handles one request.
-    ///
-    /// # Errors
-    /// If the connection is refused or reset.
+    /// Fails if the connection is refused or reset.
     pub async fn handle<B>(self, request: http::Request<B>) -> Result<Response<ApiBody>, BoxError>
     where
         B: Body<Data = Bytes>,

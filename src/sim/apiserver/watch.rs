@@ -120,7 +120,6 @@ impl std::fmt::Debug for WatchStream {
 
 impl WatchStream {
     /// Starts a watch. It ends when the server's `watch_epoch` no longer equals the given one.
-    #[must_use]
     pub fn new(cluster: Arc<Cluster>, server: usize, stream: u64, request: WatchRequest) -> Self {
         let end = Box::pin(crate::clock::sleep(request.timeout));
         let bookmark = Box::pin(crate::clock::sleep(BOOKMARK_PERIOD));

@@ -32,7 +32,6 @@ impl FailedCheck {
 }
 
 /// Checks the end state: the run is finished or Held, its notifications were delivered, and maint left nothing behind.
-#[must_use]
 pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     let end = &result.end;
     let finished = matches!(end.phase.as_str(), "Succeeded" | "Failed" | "Cancelled");
@@ -60,7 +59,6 @@ fn deadline(result: &SimulationResult) -> Option<Timestamp> {
 }
 
 /// The UIDs of pods with more than 12 eviction requests within ten seconds, which indicates a hot loop.
-#[must_use]
 pub fn eviction_hot_loops(result: &SimulationResult) -> Vec<String> {
     let mut by_uid: BTreeMap<String, Vec<Timestamp>> = BTreeMap::new();
     for (uid, at) in evictions_of(&result.history) {
@@ -72,7 +70,6 @@ pub fn eviction_hot_loops(result: &SimulationResult) -> Vec<String> {
 }
 
 /// Checks the end state of a simulation with kured.
-#[must_use]
 pub fn kured_end_state_failures(result: &KuredResult) -> Vec<String> {
     let mut found = Vec::new();
     if !result.finished {

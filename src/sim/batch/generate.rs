@@ -33,13 +33,11 @@ pub struct SimulationCase {
 
 impl SimulationCase {
     /// Generates the case for a seed.
-    #[must_use]
     pub fn of(seed: u64) -> Self {
         Self::within(None, seed)
     }
 
     /// Generates the case for a seed, in `family` if one is given.
-    #[must_use]
     pub fn within(family: Option<Family>, seed: u64) -> Self {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
         // Percentages. The kured and round families are rare because they take long.
@@ -70,7 +68,6 @@ impl SimulationCase {
     }
 
     /// The scenario and plan of a simulation without kured.
-    #[must_use]
     pub(super) fn plan(&self) -> Option<(&'static Scenario, Plan)> {
         let scenario = Scenario::named(self.scenario)?;
         let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x00f0_91a5);
@@ -92,7 +89,6 @@ impl SimulationCase {
     }
 
     /// The shape and plan of a round.
-    #[must_use]
     pub(super) fn round(&self) -> (Shape, Plan) {
         let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x0070_0d5e);
         let shape = Shape::random(&mut random);
@@ -104,7 +100,6 @@ impl SimulationCase {
     }
 
     /// The faults of a simulation with kured.
-    #[must_use]
     pub(super) fn chaos(&self) -> Chaos {
         Chaos::of(self.seed).only(&self.kinds)
     }

@@ -43,19 +43,16 @@ impl Tally {
     }
 
     /// The number of simulations.
-    #[must_use]
     pub fn total(&self) -> u64 {
         self.simulations.values().sum()
     }
 
     /// The total number of failed checks.
-    #[must_use]
     pub fn violations(&self) -> usize {
         self.failed.values().map(|outcome| outcome.failures.len()).sum()
     }
 
     /// The fault kinds that never occurred.
-    #[must_use]
     pub fn missed(&self) -> Vec<FaultKind> {
         FaultKind::ALL.iter().copied().filter(|kind| !self.hits.contains_key(kind)).collect()
     }

@@ -10,7 +10,6 @@ use crate::apiserver::kinds::Kind;
 use crate::random::Random;
 
 /// A k3s node. `server` nodes are control plane and etcd members.
-#[must_use]
 pub fn node(name: &str, address: &str, server: bool, boot_id: &str, now: Timestamp) -> Value {
     let mut labels = json!({"kubernetes.io/hostname": name, "kubernetes.io/os": "linux"});
     if server && let Some(labels) = labels.as_object_mut() {
@@ -90,7 +89,6 @@ pub const METRICS_SERVER: &str = "metrics-server";
 pub const LONGHORN_NAMESPACE: &str = "longhorn-system";
 
 /// A Longhorn node with one disk, its running instance manager with these engines, and the instance manager's budget.
-#[must_use]
 pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3] {
     let since = crate::apiserver::object::seconds(now);
     let good =
@@ -117,7 +115,6 @@ pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3]
 }
 
 /// A Longhorn VolumeAttachment, as requested by the CSI driver.
-#[must_use]
 pub fn longhorn_attachment(volume: &str, node: &str) -> Value {
     json!({"apiVersion": "longhorn.io/v1beta2", "kind": "VolumeAttachment",
         "metadata": {"name": volume, "namespace": LONGHORN_NAMESPACE},
@@ -127,7 +124,6 @@ pub fn longhorn_attachment(volume: &str, node: &str) -> Value {
 
 /// A healthy attached volume, its engine and a healthy replica on each of `nodes`. The objects are static unless a test
 /// edits them.
-#[must_use]
 pub fn volume(name: &str, nodes: &[&str], now: Timestamp) -> Vec<Value> {
     let since = crate::apiserver::object::seconds(now);
     let object = |kind: &str, name: &str, spec: Value, status: Value| {
@@ -169,7 +165,6 @@ pub fn volume(name: &str, nodes: &[&str], now: Timestamp) -> Vec<Value> {
 }
 
 /// An active CoreDNS autoscaler with a minimum of two replicas.
-#[must_use]
 pub fn autoscaler(now: Timestamp) -> Value {
     let since = crate::apiserver::object::seconds(now);
     let condition = |kind: &str, reason: &str| json!({"type": kind, "status": "True", "reason": reason, "message": "", "lastTransitionTime": since});
@@ -211,7 +206,6 @@ pub fn three_servers(inner: &mut Inner, seed: u64, now: Timestamp) {
 }
 
 /// A Deployment and a budget with `maxUnavailable: 1`.
-#[must_use]
 pub fn application(namespace: &str, name: &str, labels: &Value, replicas: i64) -> Vec<Value> {
     vec![
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": namespace, "labels": labels},

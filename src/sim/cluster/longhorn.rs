@@ -97,7 +97,6 @@ pub struct Longhorn {
 
 impl Longhorn {
     /// An installation that has not seen a node yet.
-    #[must_use]
     pub const fn new(settings: Settings, volumes: BTreeMap<String, Volume>) -> Self {
         Self { settings, volumes, members: Members::new() }
     }

@@ -45,27 +45,22 @@ pub struct Reply {
 
 impl Reply {
     /// The value of a field, or null if it is absent.
-    #[must_use]
     pub fn at(&self, pointer: &str) -> Value {
         self.json.pointer(pointer).cloned().unwrap_or(Value::Null)
     }
 
     /// The value of a string field, or "" if it is absent or not a string.
-    #[must_use]
     pub fn str(&self, pointer: &str) -> String {
         self.json.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned()
     }
 
     /// `metadata.resourceVersion`
-    #[must_use]
     pub fn revision(&self) -> String {
         self.str("/metadata/resourceVersion")
     }
 
     /// Asserts the status code.
-    ///
-    /// # Errors
-    /// If the code differs.
+    /// Fails if the code differs.
     pub fn code(self, expected: u16) -> Result<Self, Failure> {
         if self.code == expected {
             return Ok(self);
@@ -75,9 +70,7 @@ impl Reply {
     }
 
     /// Asserts the value of a field. Null means absent.
-    ///
-    /// # Errors
-    /// If the value differs.
+    /// Fails if the value differs.
     #[expect(clippy::needless_pass_by_value, reason = "every caller builds the value inline")]
     pub fn field(self, pointer: &str, expected: Value) -> Result<Self, Failure> {
         equal(&format!("{} {pointer}", self.request), &self.at(pointer), &expected)?;
@@ -85,18 +78,14 @@ impl Reply {
     }
 
     /// Asserts the code and reason of a `Status`.
-    ///
-    /// # Errors
-    /// If either differs.
+    /// Fails if either differs.
     pub fn status(self, code: u16, reason: &str) -> Result<Self, Failure> {
         self.code(code)?.field("/kind", json!("Status"))?.field("/reason", json!(reason))
     }
 }
 
 /// Asserts that two values are equal.
-///
-/// # Errors
-/// If they differ.
+/// Fails if they differ.
 pub fn equal<T: PartialEq + Debug>(what: &str, found: &T, expected: &T) -> Result<(), Failure> {
     if found == expected {
         return Ok(());
@@ -116,25 +105,21 @@ pub struct Probe {
 
 impl Probe {
     /// Creates the client for the named check.
-    #[must_use]
     pub fn new(client: kube::Client, capabilities: &Capabilities, behaviour: &str) -> Self {
         Self { client, capabilities: capabilities.clone(), name: behaviour.replace('_', "-") }
     }
 
     /// The path of ConfigMaps in the namespace.
-    #[must_use]
     pub fn config_maps(&self) -> String {
         format!("/api/v1/namespaces/{}/configmaps", self.capabilities.namespace)
     }
 
     /// The path of this check's ConfigMap.
-    #[must_use]
     pub fn config_map(&self) -> String {
         format!("{}/{}", self.config_maps(), self.name)
     }
 
     /// The path of a resource in the namespace.
-    #[must_use]
     pub fn path(&self, group_version: &str, rest: &str) -> String {
         let root = if group_version == "v1" { "/api" } else { "/apis" };
         format!("{root}/{group_version}/namespaces/{}/{rest}", self.capabilities.namespace)
@@ -170,9 +155,7 @@ impl Probe {
     }
 
     /// GET.
-    ///
-    /// # Errors
-    /// If no response is received. The same applies to all request methods below.
+    /// Fails if no response is received. The same applies to all request methods below.
     pub async fn get(&self, path: &str) -> Result<Reply, Failure> {
         self.request("GET", path, "", None).await
     }
@@ -231,7 +214,6 @@ impl Probe {
     }
 
     /// The body of this check's ConfigMap.
-    #[must_use]
     pub fn body(&self) -> Value {
         json!({"apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": self.name, "labels": {"behaviour": self.name}}, "data": {"key": "value"}})

@@ -50,9 +50,7 @@ pub struct Listeners {
 
 impl Listeners {
     /// Binds the addresses and generates the certificates. Does not accept connections yet.
-    ///
-    /// # Errors
-    /// If binding or certificate generation fails.
+    /// Fails if binding or certificate generation fails.
     pub fn new() -> Result<Self, ListenerError> {
         let listeners = listen().map_err(ListenerError::Listen)?;
         let addresses: Vec<SocketAddr> = listeners
@@ -66,25 +64,21 @@ impl Listeners {
     }
 
     /// The addresses of the API servers, in order.
-    #[must_use]
     pub fn addresses(&self) -> Vec<IpAddr> {
         self.addresses.iter().map(SocketAddr::ip).collect()
     }
 
     /// The port of the API servers.
-    #[must_use]
     pub fn port(&self) -> u16 {
         self.addresses.first().map_or(PORT, SocketAddr::port)
     }
 
     /// The CA certificate in PEM format.
-    #[must_use]
     pub fn authority(&self) -> &str {
         &self.authority
     }
 
     /// A kubeconfig for the first API server that reads the CA certificate from `authority_file`.
-    #[must_use]
     pub fn kubeconfig(&self, authority_file: &str) -> String {
         // The token is not checked. Without one, kubectl prompts for a username and password.
         let server = self.addresses.first().map(ToString::to_string).unwrap_or_default();
@@ -96,9 +90,7 @@ impl Listeners {
     }
 
     /// Serves requests until the future is dropped.
-    ///
-    /// # Errors
-    /// If a listener fails to accept a connection.
+    /// Fails if a listener fails to accept a connection.
     pub(super) async fn serve(&self, cluster: &Arc<Cluster>) -> io::Result<()> {
         let mut servers = Vec::new();
         for (index, listener) in self.sockets.iter().enumerate() {

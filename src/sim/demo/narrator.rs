@@ -205,7 +205,6 @@ impl Narrator {
     }
 
     /// The current phase of each node's run, in node order: `n1 Draining, 3 of 5 pods left; n2 Pending`.
-    #[must_use]
     pub fn live(&self) -> String {
         let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
         for run in self.runs.values() {

@@ -40,7 +40,6 @@ pub struct Pacer {
 
 impl Pacer {
     /// Creates a pacer for this clock.
-    #[must_use]
     pub fn new(clock: Clock, pace: Pace) -> Self {
         let real = RealClock::real();
         let since = Cell::new((clock.now(), real.now()));
@@ -54,7 +53,6 @@ impl Pacer {
     }
 
     /// Whether virtual time lags behind its limit.
-    #[must_use]
     pub fn is_behind(&self) -> bool {
         // Stored timestamps have a resolution of one second.
         let second = SignedDuration::from_secs(1);

@@ -39,7 +39,6 @@ pub struct DemoScenario {
 
 impl DemoScenario {
     /// Finds a scenario by name.
-    #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         DEMO_SCENARIOS.iter().find(|scenario| scenario.name == name)
     }
@@ -50,7 +49,6 @@ impl DemoScenario {
     }
 
     /// The longest expected duration of the scenario.
-    #[must_use]
     pub fn max_duration(&self) -> SignedDuration {
         WINDOW_DELAY + self.window_duration() + SignedDuration::from_mins(2)
     }

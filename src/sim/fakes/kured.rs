@@ -88,7 +88,6 @@ pub struct Fractions {
 
 impl Fractions {
     /// Creates the offsets from millionths.
-    #[must_use]
     pub const fn millionths(startup: u64, first_tick: u64) -> Self {
         Self { startup: Fraction::millionths(startup), first_tick: Fraction::millionths(first_tick) }
     }
@@ -194,7 +193,6 @@ pub struct Kured {
 
 impl Kured {
     /// Creates a process that has not started.
-    #[must_use]
     pub fn new(settings: Settings, node: &str, fractions: Fractions) -> Self {
         let ticker = Ticker::start(Timestamp::UNIX_EPOCH, settings.startup_period, fractions.startup);
         Self {
@@ -215,7 +213,6 @@ impl Kured {
     }
 
     /// Handles an event and returns the resulting effects in order. Unexpected events are ignored.
-    #[must_use]
     pub fn step(&mut self, now: Timestamp, event: Event) -> Vec<Effect> {
         self.now = now;
         match (event, self.state.clone()) {
@@ -232,13 +229,11 @@ impl Kured {
     }
 
     /// Whether it has exited.
-    #[must_use]
     pub fn has_ended(&self) -> bool {
         self.state == State::Ended
     }
 
     /// Whether the reboot command succeeded and the process is waiting for the shutdown.
-    #[must_use]
     pub fn is_rebooting(&self) -> bool {
         self.state == State::Rebooting
     }

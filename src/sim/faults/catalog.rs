@@ -20,13 +20,11 @@ impl Family {
     pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds];
 
     /// Finds a family by name.
-    #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|family| family.name() == name)
     }
 
     /// The family's name.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Plain => "plain",
@@ -66,25 +64,21 @@ macro_rules! catalog {
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
             /// The fault's name.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
 
             /// A one-line description.
-            #[must_use]
             pub const fn about(self) -> &'static str {
                 match self { $(Self::$variant => $about,)* }
             }
 
             /// How it takes effect.
-            #[must_use]
             pub const fn class(self) -> Class {
                 match self { $(Self::$variant => Class::$class,)* }
             }
 
             /// The families in which it can occur.
-            #[must_use]
             pub const fn families(self) -> &'static [Family] {
                 match self { $(Self::$variant => &[$($family),*],)* }
             }
@@ -181,13 +175,11 @@ catalog! {
 
 impl FaultKind {
     /// Whether it is an event that a family can inject.
-    #[must_use]
     pub fn is_event_of(self, family: Family) -> bool {
         self.class() == Class::Event && self.families().contains(&family)
     }
 
     /// Whether it ends a run at its deadline.
-    #[must_use]
     pub const fn is_endless(self) -> bool {
         matches!(self, Self::FinalizerStays | Self::StuckPod | Self::WebhookStays)
     }
@@ -197,7 +189,6 @@ impl Family {
     /// The events of this family, in the order in which a seed draws from them.
     ///
     /// The regression seeds depend on the positions listed here. Unlisted events follow in catalog order.
-    #[must_use]
     pub fn events(self) -> Vec<FaultKind> {
         use FaultKind as F;
         #[rustfmt::skip]

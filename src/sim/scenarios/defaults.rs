@@ -67,14 +67,12 @@ fn lease(namespace: &str, name: &str, holder: Option<&str>, now: Timestamp) -> V
 }
 
 /// The cluster's timing: fast reboots, and etcd heartbeats every 30s instead of every five minutes.
-#[must_use]
 pub fn timing() -> cluster::Settings {
     let (reboot, etcd_period) = (Duration::from_secs(20), Duration::from_secs(30));
     cluster::Settings { reboot, etcd_period, ..cluster::Settings::default() }
 }
 
 /// maint's settings for a scenario: the defaults with shorter waits.
-#[must_use]
 pub fn settings(scenario: &Scenario) -> Settings {
     let mut settings = quick(Settings::default());
     settings.action.pod = PodAction { enabled: true, image: "sim@sha256:00".to_owned(), ..PodAction::default() };

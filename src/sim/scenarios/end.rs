@@ -91,7 +91,6 @@ impl FinalState {
 
 impl SimulationResult {
     /// The final state of the Maintenance. `None` if it was deleted.
-    #[must_use]
     pub fn record(&self) -> Option<Maintenance> {
         let key = record_key(RECORD);
         let written = self.history.steps.iter().flat_map(|step| &step.changes).rfind(|change| change.key == key)?;
@@ -99,13 +98,11 @@ impl SimulationResult {
     }
 
     /// The phase and outcome of the run.
-    #[must_use]
     pub fn ends(&self) -> Vec<String> {
         vec![format!("{} {}", self.end.phase, self.end.outcome).trim().to_owned()]
     }
 
     /// The timeline, the final status and the injected events, as text.
-    #[must_use]
     pub fn details(&self) -> String {
         let status = self.record().and_then(|record| record.status).unwrap_or_default();
         let mut lines: Vec<String> = timeline_lines(&status).collect();

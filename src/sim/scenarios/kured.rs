@@ -90,7 +90,6 @@ impl KuredSimulation {
     }
 
     /// All Maintenances, in order of creation.
-    #[must_use]
     pub fn records(&self) -> Vec<Maintenance> {
         let inner = self.base.cluster.lock();
         let all = inner.store.all("maint.dev", "maintenances");
@@ -103,20 +102,17 @@ impl KuredSimulation {
     }
 
     /// The newest Maintenance of a node.
-    #[must_use]
     pub fn record(&self, node: &str) -> Option<Maintenance> {
         self.records().into_iter().rfind(|record| record.spec.node_name == node)
     }
 
     /// kured's lock.
-    #[must_use]
     pub fn lock(&self) -> Option<String> {
         let found = self.base.object(&defaults::daemon_set_key())?;
         object::annotation(&found, KURED_LOCK).map(str::to_owned)
     }
 
     /// Whether kured's lock names a node.
-    #[must_use]
     pub fn lock_names(&self, node: &str) -> bool {
         self.lock().is_some_and(|text| text.contains(&format!("\"nodeID\":\"{node}\"")))
     }
@@ -168,7 +164,6 @@ pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult
 }
 
 /// The key of a Maintenance.
-#[must_use]
 pub fn record_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
 }

@@ -26,7 +26,6 @@ pub struct Person<'a> {
 
 impl<'a> Person<'a> {
     /// Creates a user or a program with this client name.
-    #[must_use]
     pub fn new(sim: &'a Simulation, name: &'static str) -> Self {
         let clock = Clock::simulated(sim.cluster.clock().now());
         let calls = sim.calls(name, vec![2, 1, 0], &clock);
@@ -111,7 +110,6 @@ impl<'a> Person<'a> {
     }
 
     /// Whether kubectl owns the node's cordon.
-    #[must_use]
     pub fn has_cordoned(&self, node: &str) -> bool {
         let Some(node) = self.sim.object(&ObjectKey::node(node)) else { return false };
         let entries = node.at("/metadata/managedFields").and_then(Value::as_array);

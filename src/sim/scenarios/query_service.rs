@@ -69,7 +69,6 @@ pub struct QueryService {
 
 impl QueryService {
     /// Creates a Service without endpoints.
-    #[must_use]
     pub fn new(cluster: Arc<Cluster>, seed: u64) -> Self {
         let random = Random::new(seed ^ 0x0d00_5555);
         let state = State {
@@ -87,7 +86,6 @@ impl QueryService {
     }
 
     /// The number of queries by outcome, such as answered, refused or closed.
-    #[must_use]
     pub fn outcomes(&self) -> BTreeMap<&'static str, u64> {
         self.state().outcomes.clone()
     }

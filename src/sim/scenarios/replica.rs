@@ -44,7 +44,6 @@ struct ReceiverState {
 
 impl FakeReceiver {
     /// The notification kinds in order of first delivery, without duplicate IDs.
-    #[must_use]
     pub fn kinds(&self) -> Vec<String> {
         let mail = self.lock();
         let mut seen = std::collections::BTreeSet::new();
@@ -52,7 +51,6 @@ impl FakeReceiver {
     }
 
     /// The ID and text of every delivery, including duplicates.
-    #[must_use]
     pub fn notifications(&self) -> Vec<(String, String)> {
         self.lock().delivered.iter().map(|one| (one.id.clone(), one.text.clone())).collect()
     }
@@ -63,7 +61,6 @@ impl FakeReceiver {
     }
 
     /// How many deliveries failed because the receiver was down.
-    #[must_use]
     pub fn refused(&self) -> u64 {
         self.lock().refused
     }

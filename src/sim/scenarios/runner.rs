@@ -108,7 +108,6 @@ pub struct SimulationResult<E = FinalState> {
 
 impl<E> SimulationResult<E> {
     /// The trace, one line per step.
-    #[must_use]
     pub fn log(&self) -> Vec<String> {
         self.history.steps.iter().map(Step::line).collect()
     }
@@ -305,7 +304,6 @@ impl Simulation {
     }
 
     /// The current state of an object.
-    #[must_use]
     pub fn object(&self, key: &ObjectKey) -> Option<Arc<Value>> {
         self.cluster.lock().store.object(key).cloned()
     }

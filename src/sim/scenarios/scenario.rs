@@ -56,7 +56,6 @@ impl Scenario {
     }
 
     /// Finds a scenario by name.
-    #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         SCENARIOS.iter().chain(UNATTENDED).chain(super::DRAINS).find(|scenario| scenario.name == name)
     }
@@ -81,14 +80,12 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
 
 impl Simulation {
     /// The target's Maintenance, if it exists.
-    #[must_use]
     pub fn record(&self) -> Option<Maintenance> {
         let found = self.object(&record_key(RECORD))?;
         serde_json::from_value(Value::clone(&found)).ok()
     }
 
     /// The phase of the Maintenance: Pending if it has no status, and empty if it does not exist.
-    #[must_use]
     pub fn phase(&self) -> String {
         let found = self.object(&record_key(RECORD));
         found.map_or_else(String::new, |record| match object::text(&record, "/status/phase") {
@@ -115,7 +112,6 @@ impl Simulation {
     }
 
     /// Whether the run has finished, its notifications are delivered, and its finalizer is removed.
-    #[must_use]
     pub fn is_at_rest(&self) -> bool {
         let Some(record) = self.object(&record_key(RECORD)) else { return false };
         let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);

@@ -112,7 +112,6 @@ pub struct TypedCalls(ApiEndpoints);
 
 impl TypedCalls {
     /// Creates a client for these endpoints.
-    #[must_use]
     pub const fn new(endpoints: ApiEndpoints) -> Self {
         Self(endpoints)
     }

@@ -36,7 +36,6 @@ impl Decoded {
     }
 
     /// How many objects were decoded.
-    #[must_use]
     pub fn count(&self) -> u64 {
         self.with(|inner| inner.decoded)
     }

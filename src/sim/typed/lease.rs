@@ -34,7 +34,6 @@ struct Current {
 
 impl TypedLease {
     /// Creates a store for the Lease in a namespace, which fails over between these API servers.
-    #[must_use]
     pub fn new(cluster: Arc<Cluster>, client: &'static str, order: Vec<usize>, namespace: &str) -> Self {
         Self { cluster, client, order, namespace: namespace.to_owned(), current: Mutex::default() }
     }

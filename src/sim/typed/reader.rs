@@ -24,7 +24,6 @@ pub struct TypedReader {
 
 impl TypedReader {
     /// Creates a reader with these endpoints and this decode cache.
-    #[must_use]
     pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
         Self { endpoints, decoded }
     }

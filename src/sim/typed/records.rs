@@ -25,7 +25,6 @@ pub struct TypedRecords {
 
 impl TypedRecords {
     /// Creates a reader with these endpoints and this decode cache.
-    #[must_use]
     pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
         Self { endpoints, decoded }
     }

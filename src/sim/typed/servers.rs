@@ -26,7 +26,6 @@ pub struct TypedServers {
 
 impl TypedServers {
     /// Creates the lookup for the named client.
-    #[must_use]
     pub const fn new(cluster: Arc<Cluster>, client: &'static str) -> Self {
         Self { cluster, client }
     }

@@ -22,7 +22,6 @@ pub struct TypedWatches(ApiEndpoints);
 
 impl TypedWatches {
     /// Creates a watch client for these endpoints.
-    #[must_use]
     pub const fn new(endpoints: ApiEndpoints) -> Self {
         Self(endpoints)
     }

@@ -14,9 +14,7 @@ pub struct Files {
 
 impl Files {
     /// Writes the files.
-    ///
-    /// # Errors
-    /// If they cannot be written.
+    /// Fails if they cannot be written.
     pub fn write(listener: &Listeners, settings: &Settings) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new()
             .prefix("maint-demo-")

@@ -37,9 +37,7 @@ impl Screen {
     }
 
     /// Prints the introduction.
-    ///
-    /// # Errors
-    /// If the output is closed.
+    /// Fails if the output is closed.
     pub fn print_intro(&mut self, scenario: &DemoScenario, start: Timestamp) -> io::Result<()> {
         let mut text = format!("{}: {}\n", scenario.name, scenario.summary);
         let about = format!(
@@ -56,9 +54,7 @@ impl Screen {
     }
 
     /// Prints how to connect from another terminal, and returns `files`.
-    ///
-    /// # Errors
-    /// If the output is closed.
+    /// Fails if the output is closed.
     pub fn print_access(&mut self, files: Files) -> io::Result<Files> {
         self.keep_serving = true;
         let text = format!(
@@ -73,9 +69,6 @@ impl Screen {
     }
 
     /// Erases the status line.
-    ///
-    /// # Errors
-    /// If stderr is closed.
     pub fn clear(&mut self) -> io::Result<()> {
         self.live.clear()
     }

@@ -23,7 +23,6 @@ pub struct MatrixStyle {
 /// Maximum width in characters of a table with nodes as columns. A wider matrix lists only the nodes with failed paths.
 const TABLE_WIDTH: usize = 100;
 /// Renders the report as text.
-#[must_use]
 pub fn text(report: &MatrixReport, style: MatrixStyle) -> String {
     let view = MatrixRenderer { report, style };
     let mut text = String::new();

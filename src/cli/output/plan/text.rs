@@ -15,7 +15,6 @@ use super::{PlanHeader, PlanOrderReport, PlanReport};
 const NOTHING_CHANGED: &str = "Nothing was changed.";
 
 /// Renders the plan for one node.
-#[must_use]
 pub fn plan(report: &PlanReport, style: Style) -> String {
     let mut text = String::new();
     push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(report.status, &sanitize(&report.message))));
@@ -50,7 +49,6 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
 }
 
 /// Renders the order in which nodes would be maintained.
-#[must_use]
 pub fn order(report: &PlanOrderReport, style: Style) -> String {
     let mut text = String::new();
     let (status, line) = match (&report.unknown, &report.next, report.nodes.len()) {

@@ -58,7 +58,6 @@ pub struct QueryCounts {
 
 impl CanaryResult {
     /// Whether both protocols work and neither lost more than `max_lost` queries.
-    #[must_use]
     pub fn passes(&self, max_lost: u16) -> bool {
         let works = |of: &QueryCounts| of.answered > 0 && of.asked.saturating_sub(of.answered) <= max_lost.into();
         works(&self.udp) && works(&self.tcp)

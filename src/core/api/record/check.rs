@@ -62,7 +62,6 @@ pub struct Acceptance {
 
 impl MaintenanceReport {
     /// Returns `status.check.round`, or 0 before the first round.
-    #[must_use]
     pub fn round(&self) -> i64 {
         self.status.as_ref().and_then(|status| status.check.as_ref()).map_or(0, |check| check.round)
     }

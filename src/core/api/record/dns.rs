@@ -51,13 +51,11 @@ impl DnsRecord {
     pub const EVENTS_AT_EACH_END: usize = 16;
 
     /// Whether DNS was observed without a ready endpoint.
-    #[must_use]
     pub fn had_outage(&self) -> bool {
         self.min_ready == Some(0)
     }
 
     /// Returns a suffix that reports a DNS outage. It is empty if there was no outage or `message` already reports it.
-    #[must_use]
     pub fn outage_suffix(&self, message: &str) -> String {
         if self.had_outage() && !message.contains(&self.to_string()) { format!("; {self}") } else { String::new() }
     }

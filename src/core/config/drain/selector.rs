@@ -15,13 +15,11 @@ pub struct PodSelection {
 
 impl PodSelection {
     /// Returns the parsed selector.
-    #[must_use]
     pub const fn selector(&self) -> &LabelSelector {
         &self.selector
     }
 
     /// Whether the selector has no requirements.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.selector == LabelSelector::default()
     }

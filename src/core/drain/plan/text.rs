@@ -7,7 +7,6 @@ use crate::text::{count, duration};
 
 impl DrainPlan {
     /// Returns the verdict as one line.
-    #[must_use]
     pub fn verdict_line(&self) -> String {
         let (planned, waves) = (count(self.planned(), "pod"), count(self.waves.len(), "wave"));
         if !self.never.is_empty() {

@@ -42,13 +42,11 @@ fn condition<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Conditio
 
 impl Node {
     /// The condition of a type.
-    #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         condition(&self.conditions, kind)
     }
 
     /// Whether a condition is True.
-    #[must_use]
     pub fn is(&self, kind: &str) -> bool {
         self.condition(kind).is_some_and(|condition| condition.status == TriState::True)
     }
@@ -56,13 +54,11 @@ impl Node {
 
 impl Disk {
     /// The condition of a type.
-    #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         condition(self.conditions.as_deref()?, kind)
     }
 
     /// Whether a condition is True.
-    #[must_use]
     pub fn is(&self, kind: &str) -> bool {
         self.condition(kind).is_some_and(|condition| condition.status == TriState::True)
     }

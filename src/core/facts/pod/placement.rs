@@ -30,9 +30,7 @@ const CORDONED: &str = "node.kubernetes.io/unschedulable";
 
 impl Placement {
     /// Reads a pod's `spec`.
-    ///
-    /// # Errors
-    /// If a field has the wrong type.
+    /// Fails if a field has the wrong type.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
         let (mut empty_dirs, mut claims) = (Vec::new(), Vec::new());
         for volume in spec.objects("volumes")? {

@@ -45,7 +45,6 @@ pub struct BatchEvaluation<'a> {
 impl<'a> BatchEvaluation<'a> {
     /// Returns the result of [`evaluate`] for each target, in order. `facts` is modified temporarily and restored
     /// before returning.
-    #[must_use]
     pub fn findings(&self, facts: &mut Facts, targets: &[String]) -> Vec<Vec<Finding>> {
         if let [only] = targets {
             return vec![evaluate(&self.input(facts, only))];

@@ -43,7 +43,6 @@ pub struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// Creates a draft without problems.
-    #[must_use]
     pub const fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
         Self { input, gate, problems: Vec::new(), observed_at: None }
     }
@@ -161,20 +160,17 @@ impl<'a> Draft<'a> {
     }
 
     /// Whether the draft contains a block or an unknown.
-    #[must_use]
     pub fn is_blocking(&self) -> bool {
         self.problems.iter().any(|problem| matches!(problem.status, Status::Block | Status::Unknown))
     }
 
     /// Returns the worst problem with the evidence of all problems, or a pass with this message. The first problem wins
     /// a tie.
-    #[must_use]
     pub fn finish(self, pass: impl Into<String>) -> Finding {
         self.build(Status::Pass, Reason::Passed, pass.into())
     }
 
     /// Returns a not-applicable finding, unless the draft contains a problem.
-    #[must_use]
     pub fn not_applicable(self, reason: Reason, message: impl Into<String>) -> Finding {
         self.build(Status::NotApplicable, reason, message.into())
     }

@@ -11,7 +11,6 @@ use crate::gates::control_plane::etcd;
 
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
 /// if no gate needs the source. The target's pods, the nodes and the webhooks must be read first.
-#[must_use]
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
     let pods = || facts.target_pods.good();
     let everything = || BTreeSet::from([(String::new(), String::new())]);

@@ -97,9 +97,7 @@ impl<'a> LonghornSettings<'a> {
     }
 
     /// An integer setting, or `default` if Longhorn has no such setting.
-    ///
-    /// # Errors
-    /// If the setting is unreadable or is not an integer.
+    /// Fails if the setting is unreadable or is not an integer.
     pub fn number(&self, name: &str, data_engine: &str, default: i64) -> Result<i64, String> {
         match self.get(name, data_engine) {
             Setting::Value(value) => {
@@ -111,9 +109,7 @@ impl<'a> LonghornSettings<'a> {
     }
 
     /// The `node-drain-policy` setting, parsed and as text.
-    ///
-    /// # Errors
-    /// If the setting is unreadable or names an unknown policy.
+    /// Fails if the setting is unreadable or names an unknown policy.
     pub fn drain_policy(&self) -> Result<(DrainPolicy, String), String> {
         let policy_name = match self.get("node-drain-policy", "v1") {
             Setting::Value(policy_name) => policy_name,

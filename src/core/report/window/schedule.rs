@@ -15,7 +15,6 @@ const LOOKBACK: SignedDuration = SignedDuration::from_hours(24);
 const MAX_DELAY: SignedDuration = SignedDuration::from_hours(2);
 
 /// The window occurrences that ended within the last day, oldest first.
-#[must_use]
 pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
     let from = now.saturating_sub(LOOKBACK).unwrap_or(now);
     let ended = windows::ended(&settings.windows, from, now);
@@ -30,7 +29,6 @@ pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
 }
 
 /// A new, empty report for a window occurrence.
-#[must_use]
 pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
     let spec =
         MaintenanceReportSpec { kind: ReportKind::Window.to_string(), window: Some(span.clone()), accepted: None };
@@ -38,7 +36,6 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
 }
 
 /// Whether the report for this window occurrence is due.
-#[must_use]
 pub fn is_due(input: &WindowInput<'_>) -> bool {
     let ended = input.span.ends_at.instant();
     let can_wait = ended.is_some_and(|ended| input.now.duration_since(ended) < MAX_DELAY);

@@ -63,7 +63,6 @@ pub struct ApiQueryPort<R, C = KubeCalls> {
 
 impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
     /// Creates a port for maint's namespace.
-    #[must_use]
     pub const fn new(reader: R, requests: Requests<C>, clock: Clock, namespace: String) -> Self {
         Self { reader, requests, clock, namespace }
     }

@@ -39,7 +39,6 @@ pub struct Volume {
 
 impl Volume {
     /// A detached volume with a healthy replica on each of these nodes.
-    #[must_use]
     pub fn on(nodes: &[&str], now: Timestamp) -> Self {
         let replicas = nodes.iter().map(|node| ((*node).to_owned(), Replica::Healthy(now))).collect();
         Self {
@@ -52,13 +51,11 @@ impl Volume {
     }
 
     /// Whether it has the desired number of healthy replicas.
-    #[must_use]
     pub fn is_fully_replicated(&self) -> bool {
         self.healthy().count() >= self.desired_replicas
     }
 
     /// The node whose pods can use it.
-    #[must_use]
     pub fn attached_to(&self) -> Option<&str> {
         self.engine().filter(|_| matches!(self.attachment, Attachment::Attached(_)))
     }

@@ -57,7 +57,6 @@ pub struct Failure {
 
 impl Failure {
     /// Whether the request conflicted with another write.
-    #[must_use]
     pub fn is_conflict(&self) -> bool {
         self.code == 409 && self.reason == "Conflict"
     }
@@ -65,9 +64,7 @@ impl Failure {
 
 impl Reply {
     /// Returns the object in the response.
-    ///
-    /// # Errors
-    /// If there was no response or its code is not 2xx.
+    /// Fails if there was no response or its code is not 2xx.
     pub fn result(self) -> Result<Value, Failure> {
         match self {
             Self::Response { code, body } if (200..300).contains(&code) => Ok(body),
@@ -96,25 +93,21 @@ impl Call {
     }
 
     /// Gets a Node.
-    #[must_use]
     pub fn node(node: &str) -> Self {
         Self::get(node_path(node), Group::Core)
     }
 
     /// Gets kured's DaemonSet.
-    #[must_use]
     pub fn own_daemonset(settings: &Settings) -> Self {
         Self::daemonset(&settings.ds_namespace, &settings.ds_name)
     }
 
     /// Gets a DaemonSet.
-    #[must_use]
     pub fn daemonset(namespace: &str, name: &str) -> Self {
         Self::get(format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}"), Group::Apps)
     }
 
     /// Replaces kured's DaemonSet, conditional on its resourceVersion.
-    #[must_use]
     pub fn put_daemonset(settings: &Settings, daemonset: Value) -> Self {
         let mut call = Self::own_daemonset(settings);
         (call.method, call.content_type, call.body) = ("PUT", "application/json", Some(daemonset));
@@ -122,14 +115,12 @@ impl Call {
     }
 
     /// Cordons (true) or uncordons (null).
-    #[must_use]
     pub fn unschedulable(node: &str, cordon: bool) -> Self {
         let value = if cordon { Value::Bool(true) } else { Value::Null };
         Self::patch_node(node, STRATEGIC, json!({"spec": {"unschedulable": value}}))
     }
 
     /// Writes the entire Node back with both annotations. It includes the resourceVersion, so it can conflict.
-    #[must_use]
     pub fn annotate(node: &str, mut object: Value, now: &str) -> Self {
         let annotations = member(member(&mut object, "metadata"), "annotations");
         if let Some(annotations) = annotations.as_object_mut() {
@@ -140,14 +131,12 @@ impl Call {
     }
 
     /// Removes the in-progress annotation unconditionally.
-    #[must_use]
     pub fn remove_annotation(node: &str) -> Self {
         let path = format!("/metadata/annotations/{}", IN_PROGRESS.replace('/', "~1"));
         Self::patch_node(node, JSON, json!([{"op": "remove", "path": path}]))
     }
 
     /// Sets labels.
-    #[must_use]
     pub fn labels(node: &str, labels: &[(String, String)]) -> Self {
         let labels: serde_json::Map<String, Value> =
             labels.iter().map(|(key, value)| (key.clone(), json!(value))).collect();
@@ -156,7 +145,6 @@ impl Call {
 
     /// Adds or removes the taint, or returns `None` if nothing would change. The patch for a node's first taint tests
     /// the entire spec, so any concurrent change to the spec makes it fail.
-    #[must_use]
     pub fn taint(node: &str, object: &Value, key: &str, wanted: bool) -> Option<Self> {
         let taints = object.pointer("/spec/taints").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         let found = taints.iter().position(|taint| taint.get("key").and_then(Value::as_str) == Some(key));
@@ -177,7 +165,6 @@ impl Call {
     }
 
     /// Lists the node's unfinished pods that match a blocking selector.
-    #[must_use]
     pub fn blocking_pods(node: &str, selector: &str) -> Self {
         let phases = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Unknown";
         let fields = encode(&format!("spec.nodeName={node},{phases}"));
@@ -187,7 +174,6 @@ impl Call {
     }
 
     /// Lists the node's pods for a drain.
-    #[must_use]
     pub fn pods(node: &str, selector: &str) -> Self {
         let mut call = Self::get("/api/v1/pods".to_owned(), Group::Core);
         let labels = if selector.is_empty() { String::new() } else { format!("&labelSelector={}", encode(selector)) };
@@ -196,13 +182,11 @@ impl Call {
     }
 
     /// Checks whether the server supports evictions.
-    #[must_use]
     pub fn eviction_support() -> Self {
         Self::get("/api/v1".to_owned(), Group::Discovery)
     }
 
     /// Evicts a pod. kured sets no UID precondition.
-    #[must_use]
     pub fn evict(namespace: &str, name: &str, grace: i64) -> Self {
         let options = if grace < 0 { json!({}) } else { json!({"gracePeriodSeconds": grace}) };
         let body = json!({"kind": "Eviction", "apiVersion": "policy/v1",
@@ -213,7 +197,6 @@ impl Call {
     }
 
     /// Gets a pod.
-    #[must_use]
     pub fn pod(namespace: &str, name: &str) -> Self {
         Self::get(format!("/api/v1/namespaces/{namespace}/pods/{name}"), Group::Core)
     }
@@ -238,7 +221,6 @@ pub fn member<'a>(object: &'a mut Value, name: &str) -> &'a mut Value {
 }
 
 /// The value of an annotation.
-#[must_use]
 pub fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object.pointer("/metadata/annotations")?.get(name)?.as_str()
 }

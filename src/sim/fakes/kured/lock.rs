@@ -43,7 +43,6 @@ impl Entry {
 
     /// Whether the stored TTL has passed. The flag is ignored. Without `created`, the age is Go's maximum duration of
     /// 292 years.
-    #[must_use]
     pub fn expired(&self, now: Timestamp) -> bool {
         let created = self.created.as_deref().and_then(|text| text.parse::<Timestamp>().ok());
         let age = created.map_or(i128::MAX, |created| now.as_nanosecond() - created.as_nanosecond());
@@ -176,7 +175,6 @@ pub fn holding(settings: &Settings, node: &str, value: Option<&str>, now: Timest
 
 /// The single lock's `metadata.unschedulable`, if set, regardless of holder and age. Up to 1.16.1, kured copies this
 /// value into memory when it tests the lock.
-#[must_use]
 pub fn metadata(value: Option<&str>) -> Option<bool> {
     let value: Value = serde_json::from_str(value?).ok()?;
     Entry::decode(&value).ok()?;
@@ -186,9 +184,7 @@ pub fn metadata(value: Option<&str>) -> Option<bool> {
 }
 
 /// Decides the result of an attempt to take the lock.
-///
-/// # Errors
-/// If Go cannot decode the value. No node can then take the lock.
+/// Fails if Go cannot decode the value. No node can then take the lock.
 pub fn acquire(
     settings: &Settings,
     node: &str,
@@ -222,9 +218,7 @@ pub fn acquire(
 }
 
 /// The lock's value after a release. `None` deletes the annotation.
-///
-/// # Errors
-/// If this node does not hold the lock, or the value cannot be decoded.
+/// Fails if this node does not hold the lock, or the value cannot be decoded.
 pub fn release(settings: &Settings, node: &str, value: Option<&str>) -> Result<Option<String>, String> {
     if settings.is_multi() {
         let mut entries = value.map(decode_multi).transpose()?.unwrap_or_default();

@@ -29,7 +29,6 @@ impl Level {
 }
 
 /// Formats a line without its newline: time, level and message, each quoted unless it is a plain word.
-#[must_use]
 pub fn line(at: Timestamp, level: Level, text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-._/@^+".contains(c);
     let shown = if !text.is_empty() && text.chars().all(plain) { text.to_owned() } else { format!("{text:?}") };
@@ -37,7 +36,6 @@ pub fn line(at: Timestamp, level: Level, text: &str) -> String {
 }
 
 /// A duration as Go prints it: `1h0m0s`, `20s`, `1.5s`, `200ms`.
-#[must_use]
 pub fn duration(of: Duration) -> String {
     if of.is_zero() {
         return "0s".to_owned();

@@ -15,7 +15,6 @@ pub enum Form {
 }
 
 /// kured's DaemonSet with these flags and this version.
-#[must_use]
 pub fn daemonset(form: Form, namespace: &str, version: &str, flags: &[String]) -> Value {
     let program = "/usr/bin/kured".to_owned();
     let (selector, labels) = match form {
@@ -71,7 +70,6 @@ pub fn daemonset(form: Form, namespace: &str, version: &str, flags: &[String]) -
 
 /// The ServiceAccount, roles and bindings, each with the API path to create it at. They match a release's
 /// `kured-rbac.yaml`. The ServiceAccount comes from `kured-ds.yaml`, and the DaemonSet cannot create pods without it.
-#[must_use]
 pub fn access(form: Form, namespace: &str) -> Vec<(String, Value)> {
     let group = "rbac.authorization.k8s.io";
     let api = format!("/apis/{group}/v1");

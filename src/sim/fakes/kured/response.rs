@@ -35,19 +35,16 @@ pub enum QueryResponse {
 
 impl QueryResponse {
     /// Creates an HTTP response.
-    #[must_use]
     pub fn http(status: u16, body: &str) -> Self {
         Self::Http { status, body: body.to_owned() }
     }
 
     /// The response that allows a reboot.
-    #[must_use]
     pub fn allow() -> Self {
         Self::http(200, r#"{"status":"success","data":{"resultType":"vector","result":[]}}"#)
     }
 
     /// The response that blocks a reboot with a reason.
-    #[must_use]
     pub fn block(reason: &str) -> Self {
         let sample = serde_json::json!({"metric": {"__name__": "ALERTS", "alertname": reason, "alertstate": "firing"},
             "value": [0, "1"]});
@@ -82,7 +79,6 @@ pub enum ClientAction {
 
 /// The client's action for the status code of a POST or GET. 403 is final here, although newer clients retry it with
 /// GET.
-#[must_use]
 pub const fn client_action(status: u16, by_post: bool) -> ClientAction {
     match status {
         405 | 501 if by_post => ClientAction::RetryWithGet,
@@ -93,7 +89,6 @@ pub const fn client_action(status: u16, by_post: bool) -> ClientAction {
 }
 
 /// Evaluates the response to a query sent to `url`, which excludes the path that the client appends.
-#[must_use]
 pub fn evaluate(response: &QueryResponse, url: &str, filter: &AlertFilter) -> Verdict {
     let failed = |why: &str| {
         let text = format!("Post \"{}/api/v1/query\": {why}", url.trim_end_matches('/'));

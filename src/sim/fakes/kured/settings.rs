@@ -20,20 +20,17 @@ impl Version {
     pub const MEASURED: Self = Self::new(23, 0);
 
     /// `1.minor.patch`
-    #[must_use]
     pub const fn new(minor: u32, patch: u32) -> Self {
         Self { minor, patch }
     }
 
     /// Parses a version such as `1.23.0`. Returns `None` unless it is a 1.x release.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (minor, patch) = text.strip_prefix("1.")?.split_once('.')?;
         Some(Self::new(minor.parse().ok()?, patch.parse().ok()?))
     }
 
     /// The range that the release belongs to. `None` before 1.10, which is not simulated.
-    #[must_use]
     pub fn range(self) -> Option<Range> {
         match (self.minor, self.patch) {
             (0..=9, _) => None,
@@ -154,19 +151,16 @@ impl Default for Settings {
 
 impl Settings {
     /// The range of this version, or the current range for an unsupported version. See [`Self::startup_error`].
-    #[must_use]
     pub fn range(&self) -> Range {
         self.version.range().unwrap_or(Range::Current)
     }
 
     /// Whether the lock is a list.
-    #[must_use]
     pub const fn is_multi(&self) -> bool {
         self.concurrency > 1
     }
 
     /// Why this version would not start with these flags.
-    #[must_use]
     pub fn startup_error(&self) -> Option<String> {
         if self.version.range().is_none() {
             return Some(format!("kured 1.{}.{} is not simulated", self.version.minor, self.version.patch));
@@ -183,7 +177,6 @@ impl Settings {
 
     /// The delay before retrying a refused eviction. 1.22.0 to 1.23.0 leave kubectl's delay unset and retry immediately
     /// (measured on 1.23.0).
-    #[must_use]
     pub const fn eviction_retry(&self) -> Duration {
         if self.version.minor >= 22 { Duration::ZERO } else { Duration::from_secs(5) }
     }

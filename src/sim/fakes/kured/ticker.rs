@@ -5,7 +5,6 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 /// Adds a duration to a timestamp, saturating at the maximum.
-#[must_use]
 pub fn after(at: Timestamp, by: Duration) -> Timestamp {
     let by = SignedDuration::try_from(by).unwrap_or(SignedDuration::MAX);
     at.checked_add(by).unwrap_or(Timestamp::MAX)
@@ -17,7 +16,6 @@ pub struct Fraction(u32);
 
 impl Fraction {
     /// Creates a fraction from `drawn` modulo one million.
-    #[must_use]
     pub const fn millionths(drawn: u64) -> Self {
         Self((drawn % 1_000_000) as u32)
     }
@@ -37,7 +35,6 @@ const MAX_BUFFERED: u8 = 2;
 
 impl Ticker {
     /// Starts a ticker at `now`.
-    #[must_use]
     pub fn start(now: Timestamp, period: Duration, fraction: Fraction) -> Self {
         let drawn = period.mul_f64(f64::from(fraction.0) / 1e6);
         Self { period: period.max(Duration::from_millis(1)), next: after(now, period / 2 + drawn), buffered: 0 }

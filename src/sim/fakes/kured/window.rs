@@ -65,7 +65,6 @@ impl Window {
 
     /// Whether `now` is inside the window, including both ends. The weekday is checked before the wrap at midnight. For
     /// example, 22:00 to 04:00 on `fri` covers Friday 00:00 to 04:00 and 22:00 to 24:00, but not Saturday morning.
-    #[must_use]
     pub fn contains(&self, now: Timestamp) -> bool {
         let local = now.to_zoned(self.zone.clone());
         if !self.days[usize::from(index(local.weekday()))] {

@@ -53,13 +53,11 @@ const DATABASE: &str = "cnpg.io/cluster";
 
 impl WorkloadFault {
     /// Whether the fault blocks a drain indefinitely.
-    #[must_use]
     pub const fn is_endless(self) -> bool {
         matches!(self, Self::Finalizer(None) | Self::Stuck | Self::Webhook(None) | Self::EndingNamespace)
     }
 
     /// The kind of the fault.
-    #[must_use]
     pub const fn kind(self) -> FaultKind {
         match self {
             Self::SlowBudgets(_) => FaultKind::SlowBudgets,
@@ -77,7 +75,6 @@ impl WorkloadFault {
     }
 
     /// The name prefix of the affected pods. `None` if the fault affects all pods.
-    #[must_use]
     pub const fn pods(self) -> Option<&'static str> {
         match self {
             Self::SlowBudgets(_) | Self::SlowStart(_) => None,

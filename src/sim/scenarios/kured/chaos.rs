@@ -25,7 +25,6 @@ pub struct Chaos {
 
 impl Chaos {
     /// Derives the parameters from a seed.
-    #[must_use]
     pub fn of(seed: u64) -> Self {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00c0_ffee);
         let mut one_of = |count: usize| usize::try_from(random.below(count as u64)).unwrap_or(0);
@@ -48,7 +47,6 @@ impl Chaos {
     }
 
     /// The enabled fault kinds.
-    #[must_use]
     pub fn faults(&self) -> BTreeSet<FaultKind> {
         let requests = FaultKind::ALL.iter().filter(|kind| self.plan.chances.get(**kind) > 0);
         self.plan.events.iter().chain(requests).copied().chain(self.lock.map(|_| FaultKind::LockBefore)).collect()
@@ -64,7 +62,6 @@ impl Chaos {
     }
 
     /// The initial state of the simulation.
-    #[must_use]
     pub fn setup(&self) -> Setup<'_> {
         super::setup(&self.plan, self.flags.clone(), &NODES, |inner, _| {
             if let Some(text) = self.lock {

@@ -66,7 +66,6 @@ pub struct Run {
 
 impl Run {
     /// Summarizes a Maintenance.
-    #[must_use]
     pub fn of(record: &Maintenance) -> Self {
         let status = record.status.clone().unwrap_or_default();
         Self {
@@ -81,19 +80,16 @@ impl Run {
 
 impl KuredResult {
     /// The runs, in order of creation.
-    #[must_use]
     pub fn runs(&self) -> Vec<Run> {
         self.end.records.iter().map(Run::of).collect()
     }
 
     /// The phase and outcome of each run.
-    #[must_use]
     pub fn ends(&self) -> Vec<String> {
         self.runs().iter().map(|run| format!("{} {}", run.phase, run.outcome).trim().to_owned()).collect()
     }
 
     /// Nodes in the order in which runs cordoned them.
-    #[must_use]
     pub fn order(&self) -> Vec<&str> {
         let cordoned_at = |record: &Maintenance| {
             let timeline = &record.status.as_ref()?.timeline;
@@ -123,7 +119,6 @@ impl KuredResult {
     }
 
     /// A readable summary of the Maintenances, the reports and kured's logs.
-    #[must_use]
     pub fn details(&self) -> String {
         let mut lines = Vec::new();
         for record in &self.end.records {
@@ -150,7 +145,6 @@ impl KuredResult {
 
 impl Scenario {
     /// How the result differs from the scenario's expectations.
-    #[must_use]
     pub fn differences(&self, result: &KuredResult) -> Vec<String> {
         let mut found = Vec::new();
         let mut differ = |what: &str, actual: String, expected: String| {
@@ -202,7 +196,6 @@ impl Scenario {
 
 impl KuredSimulation {
     /// Whether no run is in flight and all notifications, including the window report, are delivered.
-    #[must_use]
     pub fn is_at_rest(&self) -> bool {
         let delivered =
             |outbox: &[maint_core::api::record::OutboxEntry]| outbox.iter().all(|entry| !entry.delivered_to.is_empty());
@@ -234,7 +227,6 @@ impl KuredSimulation {
 }
 
 /// Whether maint has an entry in a lock.
-#[must_use]
 pub fn has_maint_lock(text: &str) -> bool {
     let daemon_set = serde_json::json!({"metadata": {"annotations": {KURED_LOCK: text}}});
     locks(&daemon_set).iter().any(|entry| entry.get("maint").is_some())

@@ -60,7 +60,6 @@ pub struct Scenario {
 
 impl Scenario {
     /// The initial state of the simulation.
-    #[must_use]
     pub fn setup(&self, plan: &Plan) -> Setup<'_> {
         let mut flags = super::defaults::flags();
         (self.flags)(&mut flags);
@@ -76,7 +75,6 @@ impl Scenario {
     }
 
     /// Finds a scenario by name.
-    #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         SCENARIOS.iter().find(|scenario| scenario.name == name)
     }

@@ -52,13 +52,11 @@ fn undelivered(history: &History) -> Vec<String> {
 
 impl RoundResult {
     /// Phase and outcome of each run.
-    #[must_use]
     pub fn ends(&self) -> Vec<String> {
         last_states(&self.history).into_iter().map(end_of).collect()
     }
 
     /// A readable timeline of the Maintenances and the injected faults.
-    #[must_use]
     pub fn details(&self) -> String {
         let injected =
             self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("injected: {}", kind.name())));

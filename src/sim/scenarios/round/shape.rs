@@ -60,7 +60,6 @@ pub struct Shape {
 impl Shape {
     /// The most constrained cluster that must still succeed. Each of three nodes has a replica of every volume and a
     /// database instance, so nothing can move or recover while a node is cordoned.
-    #[must_use]
     pub fn tight() -> Self {
         Self {
             nodes: &NODES[..SERVERS],
