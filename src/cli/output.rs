@@ -1,4 +1,4 @@
-//! What people and programs are told: one value per answer, rendered as text or serialised as JSON.
+//! The output of the subcommands. Each result is one value that is rendered as text or serialized as JSON.
 
 mod check;
 mod details;

@@ -87,16 +87,16 @@ mutants! {
     NeverCloses, "never-closes", "a withdrawn grant is not closed";
     OverwritesLock, "overwrites-lock", "kured's lock is taken regardless of its holder";
     KeepsLock, "keeps-lock", "maint never releases kured's lock";
-    ForgetsWishes, "forgets-wishes", "kured's query does not create a Maintenance";
+    IgnoresRequests, "ignores-requests", "kured's query does not create a Maintenance";
     // Leadership.
     TakesAnyLease, "takes-any-lease", "a candidate takes a Lease that another replica still renews";
     NeverTakesOver, "never-takes-over", "an expired Lease is never taken";
     // Notifications and reports.
     SkipsOutbox, "skips-outbox", "notifications are not queued";
-    TellsNobodyHeld, "tells-nobody-held", "no notification is sent for a Held run";
+    SkipsHeldNotification, "skips-held-notification", "no notification is sent for a Held run";
     LosesReceipts, "loses-receipts", "deliveries are not recorded";
     SendsNothing, "sends-nothing", "notifications are queued but never sent";
-    NumbersAnew, "numbers-anew", "all notifications of a run have the same number";
+    ReusesNotificationIds, "reuses-notification-ids", "all notifications of a run have the same number";
     ForgetsHistory, "forgets-history", "the timeline keeps only its last entries";
     ShowsSecrets, "shows-secrets", "delivery errors contain the receiver's URL";
     NeverReports, "never-reports", "no window report is created";

@@ -148,12 +148,6 @@ impl Store {
         store
     }
 
-    /// Limits the history to this many revisions. Watches from older revisions get 410.
-    pub fn set_history_limit(&mut self, revisions: usize) {
-        self.history_limit = revisions;
-        self.trim();
-    }
-
     /// Discards all history, like an etcd compaction.
     pub fn compact(&mut self) {
         self.history.clear();

@@ -19,10 +19,10 @@ mod power;
 mod reboots;
 mod run;
 mod run_canary;
+mod run_commands;
 mod run_dns;
 mod run_leaders;
-mod run_people;
-mod run_words;
+mod run_users;
 mod tunnels;
 
 use std::future::Future;
@@ -57,19 +57,19 @@ where
 pub const PER_COMMIT: &[&str] = &[
     "conformance::real_server",
     "demo::kubectl_works_on_it",
-    "matrix::each_pair_cut_in_both_ways",
+    "matrix::each_path_cut_in_both_ways",
     "check::healthy",
     "check::volume_rebuilding",
     "check::pods_forbidden",
-    "check::dump_by_the_line_of_the_guide",
+    "check::dump_saved_as_documented",
     "post_check::cut_tunnel",
     "run::pod_reboots_a_node",
     "run::service_restart_evicts_nothing",
     "run::halt_while_draining",
-    "drain::a_webhook_refuses_twice_and_holds_nobody_else",
+    "drain::webhook_refusal_delays_only_its_pod",
     "deploy::manifests_are_accepted_without_a_warning",
-    "deploy::people_have_their_verbs_and_nothing_else",
-    "pod_log::least_rights",
+    "deploy::user_roles_are_minimal",
+    "pod_log::least_privilege",
     "kured::leader_changes_between_go_and_lock",
 ];
 

@@ -31,7 +31,7 @@ const HELP: &str = "\
 subcommands, for a second `cargo run -p maint-cluster --bin control-plane --`:
   status                                  show nodes, servers and tunnels
   cut SERVER NODE [drop|keep|hang]        break a tunnel: drop live connections (default), keep them, or hang
-  mend [SERVER NODE]                      restore one tunnel or all tunnels
+  restore [SERVER NODE]                   restore one tunnel or all tunnels
   reboot NODE [SECONDS]                   power off, then on after SECONDS (default 8)
   power-off NODE | power-on NODE          the same in two steps
   healthz NODE ok|bad                     set the kubelet's health
@@ -120,14 +120,14 @@ async fn execute(cluster: &Cluster, args: &[&str]) -> Result<String> {
         ["status"] => return status(cluster).await,
         ["cut", server, node] => cluster.cut(server_index(server)?, node, Tunnel::Cut)?,
         ["cut", server, node, how] => cluster.cut(server_index(server)?, node, tunnel(how)?)?,
-        ["mend"] => {
+        ["restore"] => {
             for server in 1..=NODES {
                 for node in 1..=NODES {
                     cluster.restore_tunnel(server, &node_name(node))?;
                 }
             }
         }
-        ["mend", server, node] => cluster.restore_tunnel(server_index(server)?, node)?,
+        ["restore", server, node] => cluster.restore_tunnel(server_index(server)?, node)?,
         ["reboot", node] => cluster.reboot(node, 8).await?,
         ["reboot", node, seconds] => cluster.reboot(node, seconds.parse().context("SECONDS must be a number")?).await?,
         ["power-off", node] => cluster.power_off(node).await?,

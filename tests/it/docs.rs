@@ -209,4 +209,3 @@ fn fill(document: &str, name: &str, text: &str) -> String {
     let (_, after) = rest.split_once(&end).unwrap_or_else(|| panic!("the page lacks {end}"));
     format!("{before}{begin}{text}{end}{after}")
 }
-

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-
-use crate::support::{  root};
+use crate::support::root;
 
 /// The line counts above which a file should be split, and must be split.
 const SOFT_CAP: usize = 400;

@@ -198,15 +198,9 @@ fn line(waiting: &WaitingPod, before: &[String], now: &str) -> String {
 fn reports_block(line: &str, name: &str) -> bool {
     let says = line.strip_prefix(name).and_then(|rest| rest.strip_prefix(' '));
     says.is_some_and(|says| {
-        [
-            "was refused",
-            "was denied",
-            "was not evicted",
-            "is blocked",
-            "is on the node again",
-        ]
-        .iter()
-        .any(|one| says.starts_with(one))
+        ["was refused", "was denied", "was not evicted", "is blocked", "is on the node again"]
+            .iter()
+            .any(|one| says.starts_with(one))
     })
 }
 

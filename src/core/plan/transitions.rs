@@ -129,12 +129,12 @@ impl Run<'_> {
         // Continue from the highest number even if entries were dropped, because receivers deduplicate by ID.
         let number = |entry: &OutboxEntry| entry.id.split('/').nth(1).and_then(|number| number.parse::<u64>().ok());
         let next = self.status.outbox.iter().filter_map(number).max().map_or(0, |last| last.saturating_add(1));
-        mutant!(NumbersAnew => let next = 0);
+        mutant!(ReusesNotificationIds => let next = 0);
         let id = format!("{}/{next}/{kind}", self.uid());
         let surplus = (self.status.outbox.len() + 1).saturating_sub(MAX_OUTBOX);
         self.status.outbox.drain(..surplus);
         mutant!(SkipsOutbox => return);
-        mutant!(TellsNobodyHeld if kind == MessageKind::Held => return);
+        mutant!(SkipsHeldNotification if kind == MessageKind::Held => return);
         self.status.outbox.push(OutboxEntry {
             id,
             kind: kind.as_str().to_owned(),

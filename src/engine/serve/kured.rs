@@ -219,7 +219,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
                 self.port.record_query(record, &query).await.map_err(|error| error.to_string())?;
             }
         }
-        mutant!(ForgetsWishes => return Ok(()));
+        mutant!(IgnoresRequests => return Ok(()));
         if !is_planned && self.is_confirmed(target, &pods, source).await {
             self.request_reboot(target, &records, now).await?;
         }

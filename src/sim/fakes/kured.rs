@@ -233,11 +233,6 @@ impl Kured {
         self.state == State::Ended
     }
 
-    /// Whether the reboot command succeeded and the process is waiting for the shutdown.
-    pub fn is_rebooting(&self) -> bool {
-        self.state == State::Rebooting
-    }
-
     fn on_woken(&mut self, state: State) {
         match state {
             State::StartTick => self.startup_tick(),

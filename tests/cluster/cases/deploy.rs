@@ -23,8 +23,8 @@ use crate::harness::{Cluster, wait};
 pub fn cases() -> Vec<Case> {
     vec![
         case("deploy::manifests_are_accepted_without_a_warning", manifests_are_accepted),
-        case("deploy::the_service_has_the_rights_that_it_uses", permissions_match_usage),
-        case("deploy::people_have_their_verbs_and_nothing_else", user_roles_allow_only_their_subcommands),
+        case("deploy::service_role_is_sufficient", permissions_match_usage),
+        case("deploy::user_roles_are_minimal", user_roles_allow_only_their_subcommands),
     ]
 }
 
@@ -103,8 +103,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
         "maint-state, once it exists: the next leader in `kured::a_night_by_the_manifests`",
     ),
     ("create", "events", "maint", "Events about maint-state, when the persisted cluster state changes"),
-    ("create", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_tried_anew`"),
-    ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_tried_anew`"),
+    ("create", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_retried`"),
+    ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_retried`"),
     ("patch", "events", "", "a repeated Event, such as a run that is Held twice"),
     ("patch", "daemonsets", "kube-system", "kured's lock: a withdrawn grant, in `kured::whatever_breaks_between_them`"),
 ];

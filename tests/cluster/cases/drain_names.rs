@@ -18,7 +18,7 @@ pub fn cases() -> Vec<Case> {
         case("drain::a_successor_outlives_the_eviction_of_its_predecessor", successor_outlives),
         // This case needs a fast controller. If it recreates the pod after maint's next poll, the drain has already
         // finished.
-        case("drain::successors_go_in_their_own_names", successors_are_evicted_by_uid),
+        case("drain::replacements_are_evicted_by_uid", successors_are_evicted_by_uid),
     ]
 }
 

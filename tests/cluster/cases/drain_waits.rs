@@ -19,7 +19,7 @@ pub fn cases() -> Vec<Case> {
         case("drain::a_finalizer_is_named_and_waited_for", finalizer_is_removed),
         case("drain::a_finalizer_that_stays_ends_it_at_the_deadline", finalizer_stays),
         case("drain::a_job_is_left_to_finish", job_finishes),
-        case("drain::a_webhook_refuses_twice_and_holds_nobody_else", webhook_refuses_twice),
+        case("drain::webhook_refusal_delays_only_its_pod", webhook_refuses_twice),
         case("drain::a_pod_that_does_not_end_for_a_minute_is_called_stuck", finalizer_is_reported_as_stuck),
     ]
 }

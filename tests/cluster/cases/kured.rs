@@ -16,7 +16,7 @@ use crate::harness::kured::{self, Kureds};
 use crate::harness::wait::{self, Limit};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("kured::one_node_hears_go_and_reboots_alone", one_node_reboots)]
+    vec![case("kured::only_the_granted_node_reboots", one_node_reboots)]
 }
 
 /// Covers kured's startup phase, first tick and query.

@@ -4,11 +4,11 @@
 //!
 //! The fault-free case is in `kured_night.rs`.
 
-mod acts;
+mod actions;
 mod all;
-mod answers;
 mod leaders;
 mod locks;
+mod responses;
 
 use std::sync::Arc;
 
@@ -24,14 +24,14 @@ use crate::harness::wait::Limit;
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("kured::nobody_answers_and_nobody_reboots", answers::unavailable),
-        case("kured::a_stranger_asks_for_a_healthy_node", answers::stranger),
+        case("kured::no_reboot_while_maint_is_down", responses::unavailable),
+        case("kured::foreign_query_starts_nothing", responses::stranger),
         case("kured::locks_of_others_start_nothing", locks::foreign),
         case("kured::a_go_is_withdrawn_before_the_lock", locks::withdrawn),
         case("kured::leader_changes_between_go_and_lock", leaders::changes),
-        case("kured::a_slow_answer_is_waited_for", answers::slow),
-        case("kured::both_replicas_go_in_the_middle", answers::both_replicas_down),
-        case("kured::its_question_hangs_after_the_cordon", answers::hangs),
+        case("kured::a_slow_answer_is_waited_for", responses::slow),
+        case("kured::both_replicas_go_in_the_middle", responses::both_replicas_down),
+        case("kured::its_query_hangs_after_the_cordon", responses::hangs),
         case("kured::locks_of_others_appear_after_the_cordon", locks::foreign_after_cordon),
         Case {
             limit: Limit::seconds("case", 360),
@@ -39,7 +39,7 @@ pub fn cases() -> Vec<Case> {
         },
         Case {
             limit: Limit::seconds("case", 480),
-            ..case("kured::all_nodes_wish_while_much_breaks", all::request_reboots)
+            ..case("kured::all_nodes_request_under_faults", all::request_reboots)
         },
         case("kured::leader_is_killed_while_backing_out", leaders::killed_while_backing_out),
         case("kured::its_lock_is_wiped_twice", locks::wiped),
@@ -47,12 +47,12 @@ pub fn cases() -> Vec<Case> {
             limit: Limit::seconds("case", 360),
             ..case("kured::two_at_a_time_for_kured_is_one_for_maint", locks::two_slots)
         },
-        case("kured::its_drain_fails", acts::drain_fails),
-        case("kured::its_reboot_command_fails", acts::reboot_fails),
-        case("kured::it_is_killed_while_it_holds_the_lock", acts::killed_with_the_lock),
-        case("kured::its_api_server_stops", acts::api_server_stops),
-        case("kured::it_asks_once_an_hour", acts::once_an_hour),
-        case("kured::it_goes_and_nobody_starts_it_anew", acts::gone),
+        case("kured::its_drain_fails", actions::drain_fails),
+        case("kured::its_reboot_command_fails", actions::reboot_fails),
+        case("kured::it_is_killed_while_it_holds_the_lock", actions::killed_with_the_lock),
+        case("kured::its_api_server_stops", actions::api_server_stops),
+        case("kured::it_asks_once_an_hour", actions::once_an_hour),
+        case("kured::it_exits_and_is_not_restarted", actions::gone),
     ]
 }
 

@@ -18,10 +18,10 @@ use crate::harness::{Cluster, node_name};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("matrix::each_pair_cut_in_both_ways", each_path),
+        case("matrix::each_path_cut_in_both_ways", each_path),
         case("matrix::row_everything_and_node_down", shapes),
         case("matrix::forbidden_wrong_certificate_and_slow", unusual_responses),
-        case("matrix::a_hang_delays_no_other_pair", hang),
+        case("matrix::a_hang_delays_no_other_path", hang),
         case("matrix::api_server_stopped_and_killed", server_down),
     ]
 }

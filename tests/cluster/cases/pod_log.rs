@@ -22,7 +22,7 @@ use crate::harness::{Cluster, node_name};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("pod_log::least_rights", least_privilege),
+        case("pod_log::least_privilege", least_privilege),
         Case { limit: PERIODS, ..case("pod_log::verdicts_and_delay", verdicts) },
         Case { limit: PERIODS, ..case("pod_log::a_run_counts_each_dial_once", run) },
     ]

@@ -24,11 +24,11 @@ pub fn cases() -> Vec<Case> {
         case("run::command_reboots_the_node_of_the_leaders_server", command_reboots),
         case("run::service_restart_evicts_nothing", service_restart),
         case("run::leaders_server_is_killed", leaders_server_killed),
-        case("run::broken_pair_holds", broken_path_holds),
+        case("run::broken_path_holds", broken_path_holds),
     ];
-    all.extend(super::run_people::cases());
+    all.extend(super::run_users::cases());
     all.extend(super::run_leaders::cases());
-    all.extend(super::run_words::cases());
+    all.extend(super::run_commands::cases());
     all.extend(super::run_dns::cases());
     all.extend(super::run_canary::cases());
     all

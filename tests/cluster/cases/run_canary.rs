@@ -21,7 +21,7 @@ use crate::harness::{Cluster, wait};
 use server::{RIGHT, Reply, SERVFAIL, Server};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("run::canary_holds_and_is_tried_anew", holds_and_is_retried)]
+    vec![case("run::canary_holds_and_is_retried", holds_and_is_retried)]
 }
 
 const NAME: &str = "canary";

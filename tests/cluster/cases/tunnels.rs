@@ -16,7 +16,7 @@ use crate::harness::proxy::Tunnel;
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("tunnels::whole_matrix", healthy_matrix),
+        case("tunnels::healthy_matrix", healthy_matrix),
         case("tunnels::cut", cut),
         case("tunnels::cut_keeping_live_connections", cut_keeping_live),
         case("tunnels::hang", hang),

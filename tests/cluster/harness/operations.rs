@@ -40,11 +40,6 @@ impl Cluster {
         self.pki.token_kubeconfig(&format!("{namespace}-{account}"), token)
     }
 
-    /// `https://10.77.0.i:6443`.
-    pub fn server_addr(&self, i: usize) -> String {
-        format!("https://{}:6443", address(i))
-    }
-
     /// The harness's client for server `i`. Its requests are not audited.
     pub async fn client(&self, i: usize) -> Result<Client> {
         self.plane.client(i).await

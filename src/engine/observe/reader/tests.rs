@@ -70,7 +70,12 @@ async fn classifies_list_errors() {
         ("redirect", || reply(302, &[("location", "/login")], ""), "server", "HTTP 302: ``"),
         ("no response", no_response, "timeout", "no response within 15s"),
         ("refused", refused, "transport", "refused"),
-        ("cut off", || truncated(200, "{\"kind\":\"VolumeList\",\"items\":["), "transport", "HTTP 200, but the body was interrupted"),
+        (
+            "cut off",
+            || truncated(200, "{\"kind\":\"VolumeList\",\"items\":["),
+            "transport",
+            "HTTP 200, but the body was interrupted",
+        ),
         (
             "not JSON",
             || reply(200, &[], "<html>\u{1b}[31mlogin</html>"),

@@ -83,7 +83,7 @@ const ROWS: &[Row] = &[
         expected: &[finding("longhorn-volumes", "LonghornVolumeDegraded", HOME, "status.robustness", "degraded")],
     },
     Row {
-        name: "check::last_healthy_copy_on_target",
+        name: "check::last_healthy_replica_on_target",
         inject: |cluster| Box::pin(volume(cluster, "pvc-media", Volume::SingleReplica(2))),
         expected: &[finding(
             "longhorn-volumes",
@@ -199,7 +199,7 @@ const ROWS: &[Row] = &[
         )],
     },
     Row {
-        name: "check::pod_that_nothing_brings_back",
+        name: "check::pod_without_controller",
         inject: |cluster| Box::pin(bare_pod(cluster)),
         expected: &[finding(
             "workloads",

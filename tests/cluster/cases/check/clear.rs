@@ -26,7 +26,7 @@ pub fn cases() -> Vec<Case> {
         case("check::healthy", healthy),
         case("check::without_autoscaler", without_autoscaler),
         case("check::without_longhorn", without_longhorn),
-        case("check::matrix_is_always_whole", matrix),
+        case("check::matrix_covers_all_paths", matrix),
     ]
 }
 

@@ -52,7 +52,7 @@ pub fn cases() -> Vec<Case> {
     vec![
         case("check::dump_of_a_healthy_cluster", |cluster| dump_matches_live(cluster, None)),
         case("check::dump_with_a_volume_rebuilding", |cluster| dump_matches_live(cluster, Some(Volume::Rebuilding(3)))),
-        case("check::dump_by_the_line_of_the_guide", guide_command),
+        case("check::dump_saved_as_documented", guide_command),
     ]
 }
 

@@ -15,7 +15,7 @@ use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("post_check::whole", healthy),
+        case("post_check::healthy", healthy),
         case("post_check::cut_tunnel", cut_tunnel),
         case("post_check::api_server_killed", api_server_killed),
         case("post_check::heals_while_it_waits", recovers),

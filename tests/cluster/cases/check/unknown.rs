@@ -170,7 +170,7 @@ const ROWS: &[Row] = &[
 /// The ways to corrupt the three lists, and the failure kind that the gates report.
 const GARBLES: &[(&str, ListFault, &str)] = &[
     ("check::lists_time_out", ListFault::Hang, "timeout"),
-    ("check::lists_are_pages_for_people", ListFault::Html, "server"),
+    ("check::lists_are_html", ListFault::Html, "server"),
     ("check::lists_are_of_another_kind", ListFault::OtherKind, "server"),
     ("check::lists_are_cut_off", ListFault::Truncated, "transport"),
     ("check::lists_are_errors", ListFault::Error, "server"),
@@ -179,7 +179,8 @@ const GARBLES: &[(&str, ListFault, &str)] = &[
 pub fn cases() -> Vec<Case> {
     let forbidden = ROWS.iter().map(|row| case(row.name, |cluster| forbidden(cluster, row)));
     let garbled = GARBLES.iter().map(|(name, how, value)| case(name, |cluster| garbled(cluster, *how, value)));
-    let others = [case("check::probes_forbidden", probes_forbidden), case("check::objects_are_odd", malformed_objects)];
+    let others =
+        [case("check::probes_forbidden", probes_forbidden), case("check::objects_are_malformed", malformed_objects)];
     forbidden.chain(garbled).chain(others).collect()
 }
 

@@ -34,7 +34,11 @@ async fn a_forged_query_creates_no_maintenance() {
         no_record(&fixture, annotated);
         let page = metrics.map(|body| (METRICS.to_owned(), Ok((200, body))));
         fixture.pages.responses.lock().expect("lock").extend(page);
-        assert_eq!(fixture.query(from).await, "maint: reboot request for worker2 received; no run is planned yet", "{row}");
+        assert_eq!(
+            fixture.query(from).await,
+            "maint: reboot request for worker2 received; no run is planned yet",
+            "{row}"
+        );
         let expected: Vec<String> = requested.then(|| "wish worker2-0f3c9a1b-1".to_owned()).into_iter().collect();
         assert_eq!(fixture.fake.writes(), expected, "{row}");
     }

@@ -11,7 +11,7 @@ use crate::harness::maint::{Maint, describe_run};
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("run::cordon_of_a_person_stays", user_cordon), case("run::budget_backs_out", budget_backs_out)]
+    vec![case("run::user_cordon_stays", user_cordon), case("run::budget_backs_out", budget_backs_out)]
 }
 
 async fn node(cluster: &Cluster) -> Result<Value> {

@@ -20,7 +20,7 @@ use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("run::resume_proves_a_held_run_anew", resume_held),
+        case("run::resume_verifies_a_held_run", resume_held),
         case("run::halt_while_draining", halt_draining),
         case("run::halt_while_held", halt_held),
         case("run::hold_before_commit", hold_before_commit),
