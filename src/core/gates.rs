@@ -51,6 +51,7 @@ pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::is_action_pod;
 pub use support::follow_up;
+pub(crate) use support::storage::is_instance_manager;
 pub(crate) use support::{clocks, nodes, reading};
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;

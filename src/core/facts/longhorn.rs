@@ -13,7 +13,7 @@ use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, MinimalMetadata, SmallMap};
 use crate::api::SourceId;
 
-pub use system::{Attachment, Disk, InstanceManager, Node, Ticket};
+pub use system::{Attachment, Disk, DiskSpace, InstanceManager, Node, Ticket};
 
 const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> SourceSpec {
     SourceSpec {
@@ -51,6 +51,20 @@ pub struct Volume {
     pub standby: bool,
     /// `spec.replicaSoftAntiAffinity`: enabled, disabled, or ignored (use the global setting). Empty before 1.4.
     pub soft_anti_affinity: String,
+    /// `spec.replicaZoneSoftAntiAffinity`, with the same values.
+    pub zone_soft_anti_affinity: String,
+    /// `spec.replicaDiskSoftAntiAffinity`, with the same values.
+    pub disk_soft_anti_affinity: String,
+    /// `spec.nodeSelector`: the tags that a node needs to host a replica.
+    pub node_selector: Vec<String>,
+    /// `spec.diskSelector`: the tags that a disk needs to host a replica.
+    pub disk_selector: Vec<String>,
+    /// `spec.dataLocality`: disabled, best-effort or strict-local.
+    pub data_locality: String,
+    /// `spec.offlineRebuilding` (1.9): enabled, disabled, or ignored (use the global setting).
+    pub offline_rebuilding: String,
+    /// `status.actualSize` in bytes; 0 if not reported.
+    pub actual_size: i64,
     /// `spec.migrationNodeID`; empty when not migrating.
     pub migration_node: String,
     /// `status.state`
@@ -102,6 +116,13 @@ impl Source for Volume {
             data_layout,
             standby: spec.optional_bool("Standby")?.unwrap_or(false),
             soft_anti_affinity: text(&spec, "replicaSoftAntiAffinity")?,
+            zone_soft_anti_affinity: text(&spec, "replicaZoneSoftAntiAffinity")?,
+            disk_soft_anti_affinity: text(&spec, "replicaDiskSoftAntiAffinity")?,
+            node_selector: spec.strings("nodeSelector")?,
+            disk_selector: spec.strings("diskSelector")?,
+            data_locality: text(&spec, "dataLocality")?,
+            offline_rebuilding: text(&spec, "offlineRebuilding")?,
+            actual_size: status.optional_i64("actualSize")?.unwrap_or_default(),
             migration_node: spec.str("migrationNodeID")?.to_owned(),
             state: status.str("state")?.to_owned(),
             robustness: status.str("robustness")?.to_owned(),
@@ -122,6 +143,12 @@ impl Source for Volume {
 impl Volume {
     /// `spec.dataLayout.type` of an erasure-coded volume.
     pub const SHARDED: &'static str = "sharded";
+
+    /// Whether the volume's only replica must be on the node that the volume is attached to.
+    #[must_use]
+    pub fn is_strict_local(&self) -> bool {
+        self.data_locality == "strict-local"
+    }
 
     /// Returns a condition by type, ignoring case. Longhorn 1.5 wrote `scheduled` and `restore`, and 1.6 capitalized
     /// them.
@@ -201,6 +228,19 @@ pub struct Replica {
     pub disk: String,
     /// `spec.evictionRequested` (since 1.6) or `status.evictionRequested` (before 1.10): the replica must move.
     pub eviction_requested: bool,
+    /// `spec.rebuildRetryCount`; 0 if not set.
+    pub rebuild_retries: i64,
+}
+
+impl Replica {
+    /// Longhorn does not reuse a replica after this many failed rebuilds (`FailedReplicaMaxRetryCount`).
+    pub const MAX_REBUILD_RETRIES: i64 = 5;
+
+    /// Whether the replica was fully built and has not failed since.
+    #[must_use]
+    pub const fn has_data(&self) -> bool {
+        self.healthy_at.is_some() && self.failed_at.is_none()
+    }
 }
 
 impl Source for Replica {
@@ -218,6 +258,7 @@ impl Source for Replica {
             was_used: spec.optional_time("lastHealthyAt")?.is_some() || spec.optional_time("lastFailedAt")?.is_some(),
             disk: text(&spec, "diskID")?,
             eviction_requested: eviction_requested(&spec, status.as_ref())?,
+            rebuild_retries: spec.optional_i64("rebuildRetryCount")?.unwrap_or_default(),
         })
     }
 }

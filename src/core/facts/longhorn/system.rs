@@ -1,6 +1,6 @@
 //! Longhorn's nodes and disks, instance managers and volume attachments.
 
-use super::{Condition, Fields, Malformed, MinimalMetadata, Source, SourceSpec, conditions, spec, text};
+use super::{Condition, Fields, Malformed, MinimalMetadata, Replica, Source, SourceSpec, conditions, spec, text};
 use crate::api::SourceId;
 use crate::facts::TriState;
 
@@ -15,6 +15,10 @@ pub struct Node {
     pub eviction_requested: bool,
     /// `status.autoEvicting` (1.6): Longhorn moves its replicas away because of the drain policy; absent means false.
     pub auto_evicting: bool,
+    /// `spec.tags`
+    pub tags: Vec<String>,
+    /// `status.zone`; empty if the node has none.
+    pub zone: String,
     /// The Ready and Schedulable conditions.
     pub conditions: Vec<Condition>,
     /// `spec.disks` with `status.diskStatus`, by name.
@@ -34,6 +38,34 @@ pub struct Disk {
     pub uuid: String,
     /// `status.diskStatus.conditions`: Ready, Schedulable; none before the first report.
     pub conditions: Option<Vec<Condition>>,
+    /// `spec.disks.tags`
+    pub tags: Vec<String>,
+    /// `spec.disks.diskType`: filesystem or block; empty before 1.5.
+    pub kind: String,
+    /// The disk's capacity and usage, if reported.
+    pub space: Option<DiskSpace>,
+}
+
+/// The capacity and usage of a disk, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// `status.diskStatus.storageMaximum`
+    pub maximum: i64,
+    /// `status.diskStatus.storageAvailable`
+    pub available: i64,
+    /// `status.diskStatus.storageScheduled`: the nominal size of the disk's replicas.
+    pub scheduled: i64,
+    /// `spec.disks.storageReserved`
+    pub reserved: i64,
+}
+
+impl DiskSpace {
+    fn of(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Option<Self>, Malformed> {
+        let scheduled = status.optional_i64("storageScheduled")?.unwrap_or_default();
+        let reserved = spec.optional_i64("storageReserved")?.unwrap_or_default();
+        let sizes = status.optional_i64("storageMaximum")?.zip(status.optional_i64("storageAvailable")?);
+        Ok(sizes.map(|(maximum, available)| Self { maximum, available, scheduled, reserved }))
+    }
 }
 
 fn condition<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition> {
@@ -53,6 +85,12 @@ impl Node {
 }
 
 impl Disk {
+    /// Whether a replica of the disk's node may be on this disk. A missing UUID on either side matches.
+    #[must_use]
+    pub fn may_hold(&self, replica: &Replica) -> bool {
+        self.uuid.is_empty() || replica.disk.is_empty() || replica.disk == self.uuid
+    }
+
     /// The condition of a type.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         condition(self.conditions.as_deref()?, kind)
@@ -79,6 +117,9 @@ impl Source for Node {
                 eviction_requested: disk.bool("evictionRequested")?,
                 uuid: report.map_or(Ok(String::new()), |report| text(report, "diskUUID"))?,
                 conditions: report.map(Condition::list).transpose()?,
+                tags: disk.strings("tags")?,
+                kind: text(&disk, "diskType")?,
+                space: report.map_or(Ok(None), |report| DiskSpace::of(&disk, report))?,
             });
         }
         Ok(Self {
@@ -86,6 +127,8 @@ impl Source for Node {
             allow_scheduling: spec.bool("allowScheduling")?,
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
+            tags: spec.strings("tags")?,
+            zone: text(&status, "zone")?,
             conditions: conditions(&status, &["Ready", "Schedulable"])?,
             disks,
         })

@@ -108,6 +108,34 @@ impl<'a> LonghornSettings<'a> {
         }
     }
 
+    /// A boolean setting, or `default` if Longhorn has no such setting.
+    ///
+    /// # Errors
+    /// If the setting is unreadable or is not a boolean.
+    pub fn flag(&self, name: &str, data_engine: &str, default: bool) -> Result<bool, String> {
+        match self.get(name, data_engine) {
+            Setting::Value(value) => {
+                value.parse().map_err(|_| format!("setting {name} is `{value}`, expected true or false"))
+            }
+            Setting::Missing => Ok(default),
+            Setting::Unreadable(why) => Err(why),
+        }
+    }
+
+    /// The setting that keeps a data engine from reusing failed replicas, if any. v1 always reuses them, and v2 only
+    /// with fast rebuilding, which had its own setting before 1.10.
+    ///
+    /// # Errors
+    /// If the setting is unreadable or is not a boolean.
+    pub fn reuse_disabled_by(&self, data_engine: &str) -> Result<Option<&'static str>, String> {
+        if data_engine != "v2" {
+            return Ok(None);
+        }
+        let old = "v2-data-engine-fast-replica-rebuilding";
+        let name = if self.get(old, data_engine) == Setting::Missing { "fast-replica-rebuild-enabled" } else { old };
+        Ok((!self.flag(name, data_engine, false)?).then_some(name))
+    }
+
     /// The `node-drain-policy` setting, parsed and as text.
     /// Fails if the setting is unreadable or names an unknown policy.
     pub fn drain_policy(&self) -> Result<(DrainPolicy, String), String> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
-use crate::facts::{Item, Listed, Node, TriState};
+use crate::facts::{Item, Listed, Node, Pod, TriState};
 use crate::gates::{Draft, GateInput, Read};
 
 /// Reads a list that must exist. Returns `None` after recording an unknown in the draft.
@@ -60,6 +60,11 @@ impl<'a> NodeIndex<'a> {
         })
     }
 
+    /// Looks up a node by name.
+    pub fn get(&self, name: &str) -> Option<&'a Node> {
+        self.nodes.get(name).copied()
+    }
+
     /// Whether the node does not exist. A malformed node counts as existing.
     pub fn is_gone(&self, name: &str) -> bool {
         !self.nodes.contains_key(name) && !self.unreadable.contains(name)
@@ -80,6 +85,20 @@ impl<'a> NodeIndex<'a> {
     pub fn is_schedulable(&self, name: &str) -> bool {
         self.nodes.get(name).is_some_and(|node| !node.is_cordoned())
     }
+}
+
+/// Whether the pod is a Longhorn instance manager.
+pub(crate) fn is_instance_manager(pod: &Pod) -> bool {
+    pod.metadata.labels.get("longhorn.io/component").is_some_and(|component| component == "instance-manager")
+        || pod.is_controlled_by("InstanceManager")
+}
+
+/// The claims that a pod may use, as `namespace/name`. The claim of an ephemeral volume is named after the pod and the
+/// volume, and the pod's facts do not say which volumes are ephemeral, so both names are returned.
+pub(crate) fn claims_of(pod: &Pod) -> impl Iterator<Item = String> {
+    let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
+    let names = move |claim: &String| [format!("{namespace}/{claim}"), format!("{namespace}/{name}-{claim}")];
+    pod.placement.claims.iter().flat_map(names)
 }
 
 /// Whether this is the settle moment and the run's baseline has identical evidence. Such a problem existed at the start
