@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::support::drain;
-use super::support::storage::{NodeIndex, is_in_baseline};
+use super::support::storage::{NodeIndex, claims_of, is_in_baseline};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::drain::Disposition;
@@ -133,12 +133,10 @@ fn volumes_of_remaining_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'
         .entries
         .iter()
         .filter(|entry| matches!(entry.disposition, Disposition::Stays(_)) && !entry.pod.is_finished());
-    let claims: BTreeSet<(&String, &String)> = staying
-        .flat_map(|entry| entry.pod.placement.claims.iter().map(|claim| (&entry.pod.metadata.namespace, claim)))
-        .collect();
-    let retained = volumes
-        .into_iter()
-        .filter(|volume| volume.claim.as_ref().is_some_and(|(namespace, name)| claims.contains(&(namespace, name))));
+    let claims: BTreeSet<String> = staying.flat_map(|entry| claims_of(entry.pod)).collect();
+    let retained = volumes.into_iter().filter(|volume| {
+        volume.claim.as_ref().is_some_and(|(namespace, name)| claims.contains(&format!("{namespace}/{name}")))
+    });
     Some(retained.map(|volume| volume.name.as_str()).collect())
 }
 
