@@ -223,7 +223,7 @@ macro_rules! reason_table {
         LonghornLastReplicaOnTarget: Perhaps, "a healthy replica on another schedulable node";
         /// The only healthy replica of a detached volume is on the target.
         LonghornDetachedReplicaOnTarget: Perhaps, "a healthy replica on another schedulable node, or a policy that does not require one";
-        /// A detached volume lacks replicas and cannot rebuild while detached.
+        /// A detached volume lacks replicas.
         LonghornDetachedIncomplete: Perhaps, "its nodes to return, or the volume to be attached until it is rebuilt";
         /// A volume of Longhorn's data engine v2 has its engine or a replica on the target.
         LonghornDataEngineV2OnTarget: No, "a recent backup of the volume";
@@ -245,6 +245,10 @@ macro_rules! reason_table {
         LonghornDrainRefused: Perhaps, "a protected replica on another node, or a different node-drain-policy";
         /// A volume is manually attached to the target, so the drain does not detach it.
         LonghornManuallyAttached: No, "the volume to be detached";
+        /// A pod that the drain leaves on the target keeps a volume's engine there.
+        LonghornEngineStays: No, "the pod to be evicted or stopped, or to use a different volume";
+        /// Longhorn could neither reuse nor replace a replica that fails with the target.
+        LonghornCannotRebuild: No, "a node and disk that accept the replica, with rebuilding enabled";
         /// The cordon alone makes Longhorn move replicas away.
         LonghornCordonMovesReplicas: No, "time for the replicas to move, or a different node-drain-policy";
         /// The share manager of a shared volume is not running.

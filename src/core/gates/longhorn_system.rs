@@ -3,8 +3,9 @@
 //! Checks:
 //! - start: every Longhorn node is Ready, including the target. On the other nodes, instance managers are running and
 //!   disks are Ready. No instance manager is orphaned, no replica is being evicted, and shared volumes are served. With
-//!   strategy drain, no volume is manually attached to the target, and each replica there has a running, protected
-//!   peer, or a node to move to if `node-drain-policy` evicts.
+//!   strategy drain, no volume stays attached to the target, and each replica there has a running, protected peer, or a
+//!   node to move to if `node-drain-policy` evicts. Longhorn can reuse or replace each replica that fails with the
+//!   target.
 //! - handover: the nodes, instance managers, evictions and shared volumes of the other nodes.
 //! - verify: the target's Longhorn node is Ready. Its instance manager is not checked, because Longhorn starts none on
 //!   a cordoned node.
@@ -18,7 +19,7 @@
 //! Longhorn node that is not Ready accepts no replicas and never finishes a drain.
 //!
 //! Source of truth: `longhorn.io/v1beta2` nodes, instancemanagers, volumeattachments, volumes, replicas, engines and
-//! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes.
+//! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes and the target's pods.
 //!
 //! Scopes: all. The drain checks apply only to strategy drain.
 //!
@@ -28,8 +29,11 @@
 //! Runbook: `runbooks/Longhorn*.md`
 
 mod drain;
+mod engines;
 mod managers;
 mod members;
+mod rebuild;
+mod scheduler;
 mod shares;
 mod system;
 #[cfg(test)]
@@ -45,6 +49,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
     reads: &[
         SourceId::Nodes,
+        SourceId::TargetPods,
         SourceId::PodDisruptionBudgets,
         SourceId::LonghornVolumes,
         SourceId::LonghornReplicas,
@@ -58,7 +63,11 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "Longhorn's nodes, instance managers and disks are healthy; Longhorn will allow the drain",
     check,
-    options: Options { batch: Batch::Custom(check_each), ..Options::DEFAULT },
+    options: Options {
+        unused_at: |moment| if moment == Moment::Start { &[] } else { &[SourceId::TargetPods] },
+        batch: Batch::Custom(check_each),
+        ..Options::DEFAULT
+    },
 };
 
 /// In order of importance. The first reason that applies supplies the message.
@@ -71,7 +80,9 @@ const REASONS: &[Reason] = &[
     Reason::LonghornShareNotRunning,
     Reason::LonghornEvicting,
     Reason::LonghornManuallyAttached,
+    Reason::LonghornEngineStays,
     Reason::LonghornDrainRefused,
+    Reason::LonghornCannotRebuild,
     Reason::LonghornCordonMovesReplicas,
     Reason::LonghornShareOnTarget,
 ];
@@ -156,6 +167,8 @@ fn find_problems(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem>
     }
     if moment == Moment::Start {
         drain::check(system, selection, &mut problems);
+        engines::check(system, selection, &mut problems);
+        rebuild::check(system, selection, &mut problems);
     }
     problems
 }

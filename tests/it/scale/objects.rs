@@ -15,6 +15,12 @@ const PODS_PER_NODE: usize = 9;
 /// The volume and the instance manager that are copied.
 const VOLUME: &str = "pvc-1c7f6f0e-4a35-4a0f-b8de-3a1d5b1f0a01";
 const MANAGER: &str = "instance-manager-000000000000000034aa1081c5b63c28";
+/// The disks of the three servers. Every worker copies the first.
+const DISKS: [&str; 3] = [
+    "c5b63c28-0000-4000-8000-1081c5b63c28",
+    "4579fd12-0000-4000-8000-586a4579fd12",
+    "b8697ec7-0000-4000-8000-3c13b8697ec7",
+];
 
 /// The name of a worker.
 pub fn worker(number: usize) -> String {
@@ -59,8 +65,15 @@ impl Cluster {
         for object in shipped {
             let name = object["metadata"]["name"].as_str().unwrap_or_default();
             if name.starts_with(VOLUME) || object["spec"]["source"]["persistentVolumeName"] == VOLUME {
-                let marks =
-                    [(VOLUME, "§0"), ("worker3", "§n"), ("worker1", "§o"), ("worker2", "§p"), ("csi-b8da5", "csi-§i")];
+                let marks = [
+                    (VOLUME, "§0"),
+                    ("worker3", "§n"),
+                    ("worker1", "§o"),
+                    ("worker2", "§p"),
+                    ("csi-b8da5", "csi-§i"),
+                    (DISKS[1], DISKS[0]),
+                    (DISKS[2], DISKS[0]),
+                ];
                 cluster.add(object, &marks, volumes);
             } else if ["worker1", MANAGER, "kured-4vqzn"].contains(&name) {
                 let marks = [("worker1", "§n"), ("manager-00000", "manager-§iw"), ("4vqzn", "§i")];

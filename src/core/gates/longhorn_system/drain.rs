@@ -4,9 +4,10 @@
 //! there satisfy `node-drain-policy` (`canDeleteInstanceManagerPDB` in longhorn-manager).
 
 use super::super::support::longhorn_settings::{DrainPolicy, Setting};
+use super::scheduler::{Scheduler, locations_elsewhere};
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
-use crate::facts::longhorn::{Node, Replica, Volume};
+use crate::facts::longhorn::{Replica, Volume};
 
 /// The type of a ticket that was created through Longhorn's API or UI.
 const MANUAL_TICKET: &str = "longhorn-api";
@@ -79,10 +80,6 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
     selection.attachments.iter().filter(here).map(|one| problem(&one.volume)).collect()
 }
 
-fn is_healthy(replica: &Replica) -> bool {
-    replica.healthy_at.is_some() && replica.failed_at.is_none()
-}
-
 /// Whether Longhorn counts this replica. It must be on a schedulable node whose instance manager is running and has a
 /// budget.
 fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
@@ -95,7 +92,7 @@ fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
 /// The healthy replicas of a volume that are not on the target.
 fn other_replicas<'r>(system: &System<'_>, all: &'r [&'r Replica]) -> impl Iterator<Item = &'r Replica> {
     let target = system.input.target.to_owned();
-    all.iter().copied().filter(move |replica| replica.node != target && is_healthy(replica))
+    all.iter().copied().filter(move |replica| replica.node != target && replica.has_data())
 }
 
 /// Reports a replica whose peers are healthy and schedulable but not counted by Longhorn. Gate `longhorn-volumes`
@@ -144,13 +141,13 @@ fn check_evictions(
         let counted = other_replicas(system, all).filter(|one| is_counted(system, one)).count();
         i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
     };
-    let stuck =
-        moving.iter().find(|(volume, _, all)| !is_spare(volume, all) && !can_place_replica(system, volume, all));
-    if let Some((_, replica, _)) = stuck.filter(|_| drains) {
+    let mut scheduler = Scheduler::new(system);
+    let mut needed = moving.iter().filter(|(volume, _, all)| drains && !is_spare(volume, all));
+    let stuck = needed.find_map(|(volume, replica, _)| Some((replica, immovable(system, &mut scheduler, volume)?)));
+    if let Some((replica, why)) = stuck {
         let name = &replica.metadata.name;
         let message = format!(
-            "Longhorn would block the drain of {target}: replica {name} has no other node to move to, and \
-             node-drain-policy is {policy_name}"
+            "Longhorn would block the drain of {target}: replica {name} {why}, and node-drain-policy is {policy_name}"
         );
         let object = format!("Replica {}", replica.metadata.full_name());
         let evidence = Evidence::new(object, "nodes that could take it", "none", "at least one");
@@ -163,19 +160,15 @@ fn check_evictions(
     problems.push(Problem::new(Status::Warn, Reason::LonghornCordonMovesReplicas, message, evidence));
 }
 
-/// Whether another node can host a new replica of the volume.
-fn can_place_replica(system: &System<'_>, volume: &Volume, all: &[&Replica]) -> bool {
-    let soft = match volume.soft_anti_affinity.as_str() {
-        "enabled" => true,
-        "disabled" => false,
-        _ => system.settings.get("replica-soft-anti-affinity", "v1") == Setting::Value("true".to_owned()),
-    };
-    let free = |name: &str| soft || !all.iter().any(|replica| replica.node == name);
-    let takes = |member: &Node| {
-        let disk = member.disks.iter().any(|disk| {
-            disk.allow_scheduling && !disk.eviction_requested && disk.is("Ready") && disk.is("Schedulable")
-        });
-        member.allow_scheduling && !member.eviction_requested && member.is("Ready") && member.is("Schedulable") && disk
-    };
-    system.members.iter().any(|(name, member)| !system.is_target(name) && free(name) && takes(member))
+/// Explains why Longhorn cannot move the volume's replica off the target. `None` if it can.
+fn immovable(system: &System<'_>, scheduler: &mut Scheduler<'_, '_>, volume: &Volume) -> Option<String> {
+    // longhorn#8753
+    if volume.is_strict_local() {
+        return Some("cannot move (its volume is strict-local)".to_owned());
+    }
+    if let Err(why) = scheduler.check_enabled(volume) {
+        return Some(format!("cannot move ({why})"));
+    }
+    let why = scheduler.place(volume, &locations_elsewhere(system, volume), false).err()?;
+    Some(format!("has no other node to move to{}", why.map(|why| format!(" ({why})")).unwrap_or_default()))
 }

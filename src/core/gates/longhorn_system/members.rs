@@ -77,8 +77,8 @@ fn not_schedulable(member: &Node) -> Option<Problem> {
     Some(Problem { since, ..Problem::new(Status::Block, Reason::LonghornNotSchedulable, message, evidence) })
 }
 
-/// A disk that is not Ready has no usable replicas. A full disk only warns at start, but at settle it prevents the
-/// target's replicas from being rebuilt.
+/// A disk that is not Ready has no usable replicas. A full disk only warns at start, where `rebuild` decides whether
+/// that matters. At settle it prevents the target's replicas from being rebuilt.
 fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem> {
     let (name, moment) = (&member.metadata.name, system.input.moment);
     let target = system.is_target(name);
@@ -118,22 +118,17 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
 fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
     let here = || system.replicas_on(name).iter();
-    let from_disk = |disk: &&Disk| disk.eviction_requested && here().any(|replica| may_hold(disk, &replica.disk));
+    let from_disk = |disk: &&Disk| disk.eviction_requested && here().any(|replica| disk.may_hold(replica));
     let (field, from, count) = if member.eviction_requested && here().next().is_some() {
         ("spec.evictionRequested".to_owned(), name.clone(), here().count())
     } else if member.auto_evicting {
         ("status.autoEvicting".to_owned(), name.clone(), here().count())
     } else {
         let disk = member.disks.iter().find(from_disk)?;
-        let count = here().filter(|replica| may_hold(disk, &replica.disk)).count();
+        let count = here().filter(|replica| disk.may_hold(replica)).count();
         (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} on {name}", disk.name), count)
     };
     let message = format!("Longhorn is evicting replicas from {from} ({count} remaining)");
     let evidence = Evidence::new(object(member), field, "true", "false, or no replicas remaining");
     Some(Problem::new(Status::Block, Reason::LonghornEvicting, message, evidence))
-}
-
-/// A disk without a UUID may contain any replica of its node, and a replica without a disk may be on any disk.
-fn may_hold(disk: &Disk, of_replica: &str) -> bool {
-    disk.uuid.is_empty() || of_replica.is_empty() || of_replica == disk.uuid
 }

@@ -1,6 +1,6 @@
 //! Checks shared (RWX) volumes. Their share manager is a pod that serves NFS and has no budget.
 
-use super::system::{Problem, Selection, System};
+use super::system::{Problem, Selection, System, label};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::Volume;
 
@@ -16,11 +16,6 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
         }
         problems.extend(not_running);
     }
-}
-
-fn label(volume: &Volume) -> String {
-    let name = &volume.metadata.name;
-    volume.claim.as_ref().map_or_else(|| name.clone(), |claim| format!("{name} ({claim})"))
 }
 
 fn evidence(volume: &Volume, field: &str, value: &str, wanted: &str) -> Evidence {

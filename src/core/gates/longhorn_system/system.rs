@@ -8,9 +8,9 @@ use super::super::support::longhorn_settings::LonghornSettings;
 use super::super::support::nodes::others;
 use super::super::support::storage::{List, NodeIndex, required};
 use super::super::{Draft, GateInput, Read};
-use crate::api::{Evidence, Moment, Reason, SourceId, Status};
+use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::longhorn::{Attachment, Engine, InstanceManager, Node, Replica, Volume};
-use crate::facts::{Condition, Item, Listed, TriState};
+use crate::facts::{Condition, Item, Listed, Pod, TriState};
 
 /// A problem that the gate found.
 #[derive(Debug)]
@@ -75,6 +75,8 @@ pub(super) struct System<'a> {
     replicas: Groups<'a, Replica>,
     replicas_by_node: Groups<'a, Replica>,
     managers_by_node: Groups<'a, InstanceManager>,
+    /// Read only before a drain.
+    pods_by_node: Groups<'a, Pod>,
     engines: BTreeMap<&'a str, &'a Engine>,
     /// Whether `engines` and `volumes` are complete.
     pub engines_complete: bool,
@@ -106,6 +108,7 @@ impl<'a> System<'a> {
             replicas: Groups::none(),
             replicas_by_node: Groups::none(),
             managers_by_node: Groups::none(),
+            pods_by_node: Groups::none(),
             engines: BTreeMap::new(),
             engines_complete: false,
             unreadable: unreadable(&facts.longhorn_nodes),
@@ -134,6 +137,10 @@ impl<'a> System<'a> {
         if input.moment == Moment::Start {
             system.budgets = budgets(draft, input);
         }
+        if input.moment == Moment::Start && input.strategy == Strategy::Drain {
+            let pods = or_empty(required(draft, SourceId::TargetPods, &facts.target_pods, "the node is drained")).items;
+            system.pods_by_node = Groups::by(pods.into_iter(), |pod| pod.node_name.as_deref().unwrap_or_default());
+        }
         Some(system)
     }
 
@@ -161,6 +168,11 @@ impl<'a> System<'a> {
     /// The instance managers of a node.
     pub fn managers_on(&self, node: &str) -> &[&'a InstanceManager] {
         self.managers_by_node.of(node)
+    }
+
+    /// The pods of a node. Empty unless a drain is about to start.
+    pub fn pods_on(&self, node: &str) -> &[&'a Pod] {
+        self.pods_by_node.of(node)
     }
 
     /// The attachment requests for a volume.
@@ -201,10 +213,19 @@ impl<'a> System<'a> {
         name == self.input.target
     }
 
-    /// Whether an instance manager has a budget. If the budgets are unreadable, the draft already has an unknown.
+    /// Whether an instance manager has a budget, or gets one when it is needed. Longhorn creates budgets on demand for
+    /// the cluster autoscaler (`syncInstanceManagerPDB`). If the budgets are unreadable, the draft already has an
+    /// unknown.
     pub fn is_protected(&self, manager: &InstanceManager) -> bool {
         self.budgets.as_ref().is_none_or(|budgets| budgets.contains(manager.metadata.name.as_str()))
+            || self.settings.flag("kubernetes-cluster-autoscaler-enabled", "v1", false) == Ok(true)
     }
+}
+
+/// A volume's name and claim.
+pub(super) fn label(volume: &Volume) -> String {
+    let name = &volume.metadata.name;
+    volume.claim.as_ref().map_or_else(|| name.clone(), |claim| format!("{name} ({claim})"))
 }
 
 fn unreadable<T>(listed: &Listed<T>) -> BTreeSet<&str> {

@@ -90,12 +90,13 @@ fn share(world: &mut World, state: &str) {
 #[test]
 fn findings_match_the_table() {
     TABLE.check_exact(&rows::all());
+    TABLE.check(rows::PREDICTIONS);
 }
 
 #[test]
 fn every_reason_of_the_gate_has_a_row() {
     for reason in GATE.reasons {
-        assert!(rows::all().iter().any(|row| row.4 == *reason), "{reason}");
+        assert!(rows::all().iter().chain(rows::PREDICTIONS).any(|row| row.4 == *reason), "{reason}");
     }
 }
 
@@ -149,7 +150,7 @@ fn preexisting_problem_warns_unless_worse() {
         assert!(as_then.message.ends_with("(already failing before the run)"), "{}", as_then.message);
         assert_eq!(unhealthy(moment, "Unknown", then.clone()).status, Status::Block, "a different status");
     }
-    // A full disk on the target warns at start and does not block later.
+    // A disk on the target that was full at the start does not block later.
     let mut full = World::healthy().with_longhorn();
     set_disk_condition(&mut full, "worker2", "Schedulable", "False", "DiskPressure");
     let then = full.case().evaluate(&GATE);
@@ -190,6 +191,7 @@ fn unreadable_sources() {
         ("volumes", |c| c.facts.longhorn_volumes = failed(), Status::Unknown, Reason::ObservationFailed),
         ("settings", |c| c.facts.longhorn_settings = failed(), Status::Unknown, Reason::ObservationFailed),
         ("budgets", |c| c.facts.pod_disruption_budgets = failed(), Status::Unknown, Reason::ObservationFailed),
+        ("pods", |c| c.facts.target_pods = failed(), Status::Unknown, Reason::ObservationFailed),
         ("old", |c| c.now += jiff::SignedDuration::from_secs(31), Status::Unknown, Reason::ObservationStale),
     ];
     for (name, mutate, status, reason) in ROWS {

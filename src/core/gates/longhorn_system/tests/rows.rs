@@ -4,8 +4,10 @@ mod drain;
 mod healthy;
 mod moments;
 mod parts;
+mod predictions;
 
 use super::*;
+pub(super) use predictions::PREDICTIONS;
 
 pub(super) fn all() -> Vec<Row> {
     [healthy::HEALTHY, parts::MEMBERS, parts::MANAGERS, drain::SHARES, drain::DRAIN, moments::MOMENTS].concat()

@@ -156,7 +156,8 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         BLOCK,
         Reason::LonghornDrainRefused,
-        "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no other node to move to, and \
-         node-drain-policy is block-for-eviction-if-contains-last-replica; and 2 more",
+        "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no other node to move to \
+         (status.diskStatus[default].conditions[Schedulable] of Node longhorn-system/worker1 is False (DiskPressure), \
+         expected True), and node-drain-policy is block-for-eviction-if-contains-last-replica; and 2 more",
     ),
 ];

@@ -58,7 +58,12 @@ pub(super) const MEMBERS: &[Row] = &[
     ),
     (
         "the target's disk is not Ready: a reboot may cure it",
-        |w| set_disk_condition(w, "worker2", "Ready", "False", "NoDiskInfo"),
+        |w| {
+            set_disk_condition(w, "worker2", "Ready", "False", "NoDiskInfo");
+            for name in ["pvc-a", "pvc-b"] {
+                replica(w, name, "worker2")["spec"]["failedAt"] = json!(ago(60));
+            }
+        },
         start,
         WARN,
         Reason::LonghornDiskNotReady,

@@ -1,0 +1,66 @@
+//! Predicts, before the cordon, whether the volumes regain the replicas that they lose with the target.
+
+use super::scheduler::{Obstacle, Scheduler, locations_elsewhere};
+use super::system::{Problem, Selection, System, label};
+use crate::api::{Reason, Status, Strategy};
+use crate::facts::longhorn::{Node, Volume};
+
+pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
+    let input = system.input;
+    // Replicas keep running unless their instance manager is evicted or the node goes down.
+    let replicas_fail = input.strategy == Strategy::Drain || input.scope.reboots;
+    // Other checks report a missing Longhorn node and a disk without a status.
+    let is_reported = |node: &&&Node| node.disks.iter().all(|disk| disk.conditions.is_some());
+    let Some(node) = system.members.get(input.target).filter(is_reported).filter(|_| replicas_fail) else { return };
+    let mut scheduler = Scheduler::new(system);
+    // The replicas of a detached volume are stopped, so they do not fail.
+    let attached =
+        selection.volumes.iter().filter(|one| one.state == "attached" && one.metadata.deletion_timestamp.is_none());
+    problems.extend(attached.filter_map(|volume| check_volume(system, &mut scheduler, node, volume)));
+}
+
+fn check_volume<'a>(
+    system: &System<'a>,
+    scheduler: &mut Scheduler<'_, 'a>,
+    node: &'a Node,
+    volume: &Volume,
+) -> Option<Problem> {
+    let mut locations = locations_elsewhere(system, volume);
+    let lost = || system.replicas_of(volume).iter().filter(|one| one.has_data() && system.is_target(&one.node));
+    let desired = usize::try_from(volume.number_of_replicas).unwrap_or_default();
+    let goal = desired.min(locations.len() + lost().count());
+    // Gate `longhorn-volumes` covers a volume without another replica.
+    if locations.is_empty() || locations.len() >= goal {
+        return None;
+    }
+    let problem = |cause: String, obstacles: Vec<Obstacle>| {
+        let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
+        let status = obstacles.iter().map(|one| one.status).min().unwrap_or(Status::Block);
+        let evidence = obstacles.into_iter().map(|one| one.evidence).collect();
+        Some(Problem { status, reason: Reason::LonghornCannotRebuild, message, since: None, evidence })
+    };
+    if let Err(why) = scheduler.check_enabled(volume) {
+        return problem(format!("Longhorn does not rebuild replicas ({why})"), vec![why]);
+    }
+    let mut refused = Vec::new();
+    for replica in lost() {
+        match scheduler.reuse(volume, replica, node, &locations) {
+            Ok(location) => locations.push(location),
+            Err(why) => refused.push(why),
+        }
+    }
+    let missing = goal.saturating_sub(locations.len());
+    for why in refused.into_iter().take(missing) {
+        match scheduler.place(volume, &locations, true) {
+            Ok(location) => locations.push(location),
+            Err(spare) => {
+                let detail = spare.as_ref().map_or_else(|| "there is no spare node".to_owned(), Obstacle::to_string);
+                let target = system.input.target;
+                let cause =
+                    format!("Longhorn can neither reuse its replica on {target} ({why}) nor replace it ({detail})");
+                return problem(cause, [why].into_iter().chain(spare).collect());
+            }
+        }
+    }
+    None
+}
