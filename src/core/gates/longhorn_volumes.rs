@@ -5,9 +5,10 @@
 //! attached volume, also its robustness, its number of healthy replicas and any operation in progress (rebuild,
 //! restore, expansion, migration, switchover). A replica is healthy if it has `healthyAt`, has no `failedAt`, is not
 //! being deleted, is on a Ready node, and is in mode RW while the volume is attached.
-//! - start: all checks apply.
+//! - start: all checks apply. A last replica that cannot leave the node counts as that of a detached volume if a
+//!   database replicates its data or the cluster has one node.
 //! - handover: replicas on other nodes must be healthy and idle. Replicas on the target may have failed, because a
-//!   drain stops them.
+//!   drain stops them. A drain also applies these checks before it evicts an instance manager.
 //! - settle: all checks apply except the location of the last replica. A problem that already existed at the start only
 //!   warns.
 //!
@@ -18,7 +19,8 @@
 //! replicas can share a node, and a detached volume is always "unknown" (longhorn#1035, #1940, #4355, #9141).
 //!
 //! Source of truth: `longhorn.io/v1beta2` volumes, replicas, engines and settings in `[longhorn] namespace`, and core
-//! Nodes. VolumeAttachments only show how long a volume has been attaching.
+//! Nodes. VolumeAttachments only show how long a volume has been attaching. The target's pods, CloudNativePG
+//! clusters and StatefulSets only identify replicated databases.
 //!
 //! Scopes: all, including service-restart, because a cordon alone prevents rebuilds on the node.
 //!
@@ -30,6 +32,7 @@
 
 mod attached;
 mod detached;
+mod local;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -55,12 +58,19 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::LonghornEngines,
         SourceId::LonghornSettings,
         SourceId::VolumeAttachments,
+        SourceId::TargetPods,
+        SourceId::CnpgClusters,
+        SourceId::StatefulSets,
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
     doc: "no Longhorn volume is degraded, rebuilding or in transition; no last replica is on the node",
     check,
-    options: Options { batch: Batch::Custom(check_each), ..Options::DEFAULT },
+    options: Options {
+        unused_at: |moment| if moment == Moment::Settle { local::READS } else { &[] },
+        batch: Batch::Custom(check_each),
+        ..Options::DEFAULT
+    },
 };
 
 /// In order of importance. The first reason that applies supplies the message.

@@ -6,6 +6,7 @@ use super::super::support::longhorn_settings::DrainPolicy;
 use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
+use super::{detached, local};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, Replica};
@@ -28,6 +29,12 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let gone = on_deleted_nodes(view, nodes, &replicas, Reason::LonghornVolumeDegraded);
     let reported = reported || gone.is_some();
     problems.extend(gone);
+    let only_here = !replicas.is_empty() && replicas.iter().all(|state| state.on_target && state.healthy);
+    if let Some(excuse) = local::excuse(view).filter(|_| only_here && view.moment() != Moment::Settle) {
+        let what = format!("has its only replica on {} and goes offline with it; {excuse}", view.target());
+        problems.extend(detached::only_on_target(view, Reason::LonghornLastReplicaOnTarget, &what));
+        return;
+    }
     problems.extend(last_on_target(view, nodes, &replicas));
     // Skip the count if robustness, a rebuild or a deleted node already explains the problem.
     if !reported && !view.volume.standby {
@@ -216,7 +223,7 @@ fn degraded_cause(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_
         let message = if message.is_empty() { String::new() } else { format!(": {message}") };
         because.push(format!("a replica cannot be scheduled ({}{message})", scheduled.reason));
     }
-    let reusable = replicas.into_iter().flatten().find(|state| is_reusable(state.object));
+    let reusable = replicas.into_iter().flatten().find(|state| is_reusable(view, state.object));
     because.extend(reusable.map(|state| replenishment(view, state)));
     if because.is_empty() {
         because.push("no rebuild is in progress".to_owned());
@@ -224,19 +231,22 @@ fn degraded_cause(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_
     because.join("; ")
 }
 
-const fn is_reusable(replica: &Replica) -> bool {
-    replica.failed_at.is_some() && !replica.node.is_empty() && !replica.disk.is_empty() && !replica.eviction_requested
+/// Whether Longhorn waits for a failed replica (`RequireNewReplica` in longhorn-manager).
+fn is_reusable(view: &VolumeState<'_, '_>, replica: &Replica) -> bool {
+    replica.failed_at.is_some()
+        && !replica.node.is_empty()
+        && !replica.disk.is_empty()
+        && !replica.eviction_requested
+        && replica.rebuild_retries < Replica::MAX_REBUILD_RETRIES
+        && view.cluster.settings.reuse_disabled_by(&view.volume.data_engine) == Ok(None)
 }
 
 /// While a failed replica is reusable, Longhorn creates no replacement until `replica-replenishment-wait-interval` plus
-/// one second after `lastDegradedAt`. Data engine v2 does not wait.
+/// one second after `lastDegradedAt`.
 fn replenishment(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> String {
-    let (node, volume) = (&state.object.node, view.volume);
+    let node = &state.object.node;
     let waits =
         format!("Longhorn is waiting for {} on {node} to recover", view.short_name(&state.object.metadata.name));
-    if volume.data_engine == "v2" {
-        return waits;
-    }
     match wait_ends(view) {
         Err(why) => format!("{waits}; the end of the wait is unknown ({why})"),
         Ok(Some(until)) if until > view.cluster.input.now => format!("{waits}; it will be replaced at {until}"),
@@ -247,7 +257,8 @@ fn replenishment(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> String
 
 /// When the replenishment wait of a degraded volume ends. `None` if the time is out of range.
 fn wait_ends(view: &VolumeState<'_, '_>) -> Result<Option<Timestamp>, String> {
-    let interval = view.cluster.settings.number("replica-replenishment-wait-interval", "v1", 600)?;
+    let interval =
+        view.cluster.settings.number("replica-replenishment-wait-interval", &view.volume.data_engine, 600)?;
     let degraded_at = view.volume.last_degraded_at.ok_or_else(|| "no lastDegradedAt".to_owned())?;
     Ok(degraded_at.checked_add(jiff::SignedDuration::from_secs(interval.saturating_add(1))).ok())
 }
@@ -255,7 +266,7 @@ fn wait_ends(view: &VolumeState<'_, '_>) -> Result<Option<Timestamp>, String> {
 /// When a degraded volume stops waiting for a failed replica. `None` if it is not waiting for one.
 pub(super) fn replenishment_end(view: &VolumeState<'_, '_>) -> Option<Timestamp> {
     let replicas = view.replica_states()?;
-    let waits = view.volume.data_engine != "v2" && replicas.iter().any(|state| is_reusable(state.object));
+    let waits = replicas.iter().any(|state| is_reusable(view, state.object));
     if waits && rebuild_disabled(view).is_none() { wait_ends(view).ok().flatten() } else { None }
 }
 
@@ -351,7 +362,13 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
         .filter(|state| !state.healthy && !state.object.node.is_empty())
         .collect();
     let least = wanted.saturating_sub(here).max(1);
-    if healthy >= wanted || (healthy >= least && bad.is_empty()) {
+    // The same holds for one that the target's single replica outlived, because the count then relied on that replica.
+    let own = replicas.iter().find(|state| state.on_target).filter(|_| here == 1);
+    let is_outlived = |state: &&ReplicaState<'_>| {
+        let (Some(own), Some(failed_at)) = (own, state.object.failed_at) else { return false };
+        own.healthy || own.object.failed_at.is_some_and(|at| at > failed_at)
+    };
+    if healthy >= wanted || (healthy >= least && bad.iter().all(is_outlived)) {
         return None;
     }
     let outside = if at_handover { format!(" outside {}", view.target()) } else { String::new() };

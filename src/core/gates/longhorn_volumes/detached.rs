@@ -40,7 +40,9 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     if !complete {
         problems.push(incomplete(view, &healthy, leaves && others.is_empty()));
     } else if leaves && others.is_empty() {
-        problems.extend(only_on_target(view, &healthy));
+        let place = format_locations(view, healthy.iter().copied());
+        let what = format!("is detached, and its only healthy replica goes offline with the node: {place}");
+        problems.extend(only_on_target(view, Reason::LonghornDetachedReplicaOnTarget, &what));
     }
     let refused = view.moment() == Moment::Start
         && view.cluster.input.strategy == Strategy::Drain
@@ -48,7 +50,7 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
         && !others.is_empty()
         && !others.iter().any(|state| nodes.is_schedulable(&state.object.node));
     if refused {
-        problems.extend(blocked_drain(view, &others));
+        problems.extend(blocked_drain(view, Reason::LonghornDetachedReplicaOnTarget, &others));
     }
 }
 
@@ -59,24 +61,31 @@ fn evicted(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Option<
     Some(pending_eviction(view, state))
 }
 
-/// A detached volume cannot rebuild. This warns, or blocks if all healthy replicas are on the target.
+/// Warns about missing replicas, or blocks if all healthy replicas are on the target.
 fn incomplete(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>], only_here: bool) -> Problem {
     let wanted = view.volume.number_of_replicas;
     let count = healthy.len();
     let (status, more) =
         if only_here { (Status::Block, format!(", all on {}", view.target())) } else { (Status::Warn, String::new()) };
     let expected = crate::text::count(wanted, "replica");
-    let what = format!("is detached with {count} of {expected} healthy{more}: it cannot rebuild until attached");
+    let offline = match view.volume.offline_rebuilding.as_str() {
+        "enabled" => true,
+        "disabled" => false,
+        _ => view.cluster.settings.flag("offline-replica-rebuilding", &view.volume.data_engine, false) == Ok(true),
+    };
+    let outlook =
+        if offline { "offline rebuilding has not restored it yet" } else { "it cannot rebuild until attached" };
+    let what = format!("is detached with {count} of {expected} healthy{more}: {outlook}");
     let evidence = view.evidence("healthy copies", count.to_string(), &wanted.to_string());
     view.problem(status, Reason::LonghornDetachedIncomplete, &what, vec![evidence])
 }
 
 /// The data returns with the node, so `single_replica` decides the result. Longhorn may still block the drain
 /// indefinitely (ionfury/homelab#1648).
-fn only_on_target(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>]) -> Option<Problem> {
+pub(super) fn only_on_target(view: &VolumeState<'_, '_>, reason: Reason, what: &str) -> Option<Problem> {
     let input = view.cluster.input;
     if view.moment() == Moment::Start && input.strategy == Strategy::Drain {
-        let refused = blocked_drain(view, &[]);
+        let refused = blocked_drain(view, reason, &[]);
         if refused.is_some() {
             return refused;
         }
@@ -87,15 +96,10 @@ fn only_on_target(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>]) -> 
         SingleReplica::Warn if input.scope.name != "power-off" => Status::Warn,
         SingleReplica::Warn | SingleReplica::Block => Status::Block,
     };
-    let what = format!(
-        "is detached, and its only healthy replica goes offline with the node: {}",
-        format_locations(view, healthy.iter().copied())
-    );
     let evidence = view.evidence(format!("healthy replicas outside {}", view.target()), "0", ">= 1");
-    Some(view.problem(status, Reason::LonghornDetachedReplicaOnTarget, &what, vec![evidence]))
+    Some(view.problem(status, reason, what, vec![evidence]))
 }
 
-fn blocked_drain(view: &VolumeState<'_, '_>, others: &[&ReplicaState<'_>]) -> Option<Problem> {
-    let reason = Reason::LonghornDetachedReplicaOnTarget;
+fn blocked_drain(view: &VolumeState<'_, '_>, reason: Reason, others: &[&ReplicaState<'_>]) -> Option<Problem> {
     check_drain_policy(view, reason, others, |policy| policy == DrainPolicy::BlockIfLast)
 }

@@ -2,6 +2,7 @@
 //! volumes.
 
 mod corruption;
+mod local;
 mod rows;
 mod sources;
 

@@ -36,6 +36,8 @@ pub(super) struct LonghornIndex<'a> {
     pub nodes: Option<NodeIndex<'a>>,
     /// Longhorn's settings.
     pub settings: LonghornSettings<'a>,
+    /// The database of each claim whose data also exists on other nodes.
+    pub replicated_claims: BTreeMap<String, String>,
     replicas: Option<Index<'a, Replica>>,
     engines: Option<Index<'a, Engine>>,
     attachments: BTreeMap<&'a str, &'a VolumeAttachment>,
@@ -74,6 +76,7 @@ impl<'a> LonghornIndex<'a> {
             input,
             nodes,
             settings,
+            replicated_claims: super::local::replicated_claims(input),
             replicas: replicas.map(|list| Index::new(list, |replica| &replica.volume)),
             engines: engines.map(|list| Index::new(list, |engine| &engine.volume)),
             attachments: attachments.filter_map(|one| Some((one.persistent_volume.as_deref()?, one))).collect(),
@@ -147,8 +150,7 @@ impl<'a, 'c> VolumeState<'a, 'c> {
         }
         let states = live().map(|replica| {
             let mode = modes.is_none_or(|modes| modes.get(&replica.metadata.name).is_some_and(|mode| mode == "RW"));
-            let has_data = replica.healthy_at.is_some() && replica.failed_at.is_none();
-            let healthy = has_data && mode && nodes.is_ready(&replica.node);
+            let healthy = replica.has_data() && mode && nodes.is_ready(&replica.node);
             ReplicaState { object: replica, healthy, on_target: replica.node == self.target() }
         });
         Some(states.collect())

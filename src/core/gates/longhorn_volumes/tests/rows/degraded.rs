@@ -126,15 +126,28 @@ pub(super) const DEGRADED: &[Row] = &[
          (concurrent-replica-rebuild-per-node-limit = 0), so the volume cannot recover by itself",
     ),
     (
-        "data engine v2, degraded",
+        "data engine v2 does not wait without fast rebuilding",
         |w| {
             w.spec("pvc-b")["dataEngine"] = json!("v2");
             w.fail("pvc-b", "worker3", 60);
         },
         BLOCK,
         Reason::LonghornVolumeDegraded,
+        "volume pvc-b (media/pvc-b) is degraded (2 of 3 replicas healthy): no rebuild is in progress; and 1 more",
+    ),
+    (
+        "data engine v2 waits with fast rebuilding",
+        |w| {
+            w.docs
+                .settings
+                .push(crate::gates::testing::longhorn_setting("fast-replica-rebuild-enabled", r#"{"v2":"true"}"#));
+            w.spec("pvc-b")["dataEngine"] = json!("v2");
+            w.fail("pvc-b", "worker3", 60);
+        },
+        BLOCK,
+        Reason::LonghornVolumeDegraded,
         "volume pvc-b (media/pvc-b) is degraded (2 of 3 replicas healthy): Longhorn is waiting for r-worker3 on \
-         worker3 to recover; and 1 more",
+         worker3 to recover; it will be replaced at 2026-11-30T01:09:01Z; and 1 more",
     ),
     (
         "data engine v2 on the target, healthy",

@@ -206,6 +206,16 @@ pub(super) const DETACHED: &[Row] = &[
         "volume pvc-c (media/pvc-c) is detached with 2 of 3 replicas healthy: it cannot rebuild until attached",
     ),
     (
+        "incomplete, with offline rebuilding",
+        |w| {
+            w.spec("pvc-c")["offlineRebuilding"] = json!("enabled");
+            w.fail("pvc-c", "worker3", 900);
+        },
+        WARN,
+        Reason::LonghornDetachedIncomplete,
+        "volume pvc-c (media/pvc-c) is detached with 2 of 3 replicas healthy: offline rebuilding has not restored it yet",
+    ),
+    (
         "incomplete, and all that is left is on the target",
         |w| {
             w.fail("pvc-c", "worker1", 900);

@@ -1,0 +1,93 @@
+//! Volumes that may go offline with the target, although they are attached and have no replica elsewhere.
+//!
+//! Such a volume cannot follow its pod to another node, so the drain detaches it cleanly. It must be a `strict-local`
+//! volume of a database that replicates itself (longhorn#8753), or a volume of a single-node cluster.
+
+use std::collections::BTreeMap;
+
+use super::super::support::storage::claims_of;
+use super::super::{Draft, GateInput, Read};
+use super::view::VolumeState;
+use crate::api::{GateId, Moment, SourceId, Strategy};
+use crate::facts::longhorn::Volume;
+use crate::facts::{Listed, Pod};
+
+/// The sources of [`replicated_claims`].
+pub(super) const READS: &[SourceId] = &[SourceId::TargetPods, SourceId::CnpgClusters, SourceId::StatefulSets];
+
+/// Explains why the volume may go offline with the target. `None` if it may not.
+pub(super) fn excuse(view: &VolumeState<'_, '_>) -> Option<String> {
+    let (input, volume) = (view.cluster.input, view.volume);
+    let is_safe = match input.strategy {
+        // At handover, the volume must have detached.
+        Strategy::Drain => input.moment == Moment::Start,
+        // A reboot without a drain would fault the volume.
+        Strategy::CordonOnly => !input.scope.reboots,
+    };
+    if !is_safe || volume.current_node != input.target {
+        return None;
+    }
+    if input.facts.nodes.known().is_some_and(|nodes| nodes.len() == 1) {
+        return Some("the cluster has no other node".to_owned());
+    }
+    let claim = volume.claim.as_ref().filter(|_| volume.is_strict_local())?;
+    let database = view.cluster.replicated_claims.get(claim)?;
+    Some(format!("it is strict-local, and {database} has members on other nodes"))
+}
+
+/// Maps the claims of database members to their database, if it has Ready members on other nodes. Unreadable data
+/// excuses no volume, so it is not reported as an unknown.
+pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String, String> {
+    let facts = input.facts;
+    if !facts.longhorn_volumes.good().any(Volume::is_strict_local) {
+        return BTreeMap::new();
+    }
+    // Each database with its number of members, and its pods by node.
+    let mut members: BTreeMap<(String, i64, &str), Vec<&Pod>> = BTreeMap::new();
+    let clusters = current(input, SourceId::CnpgClusters, &facts.cnpg_clusters);
+    let sets = current(input, SourceId::StatefulSets, &facts.stateful_sets);
+    for pod in current(input, SourceId::TargetPods, &facts.target_pods) {
+        let Some(node) = pod.node_name.as_deref().filter(|_| pod.is_ready() && !pod.placement.claims.is_empty()) else {
+            continue;
+        };
+        let (namespace, labels) = (&pod.metadata.namespace, &pod.metadata.labels);
+        let owner = pod.controller.as_ref();
+        let is_owner = |kind: &str, name: &str| owner.is_some_and(|owner| owner.kind == kind && owner.name == name);
+        let cluster = || {
+            let mut all = clusters.iter().filter(|one| one.metadata.namespace == *namespace);
+            let one = all.find(|one| is_owner("Cluster", &one.metadata.name))?;
+            let name = format!("PostgreSQL cluster {}", one.metadata.full_name());
+            (one.ready_instances >= one.instances).then_some((name, one.instances))
+        };
+        let set = || {
+            let mut all = sets.iter().filter(|one| one.metadata.namespace == *namespace);
+            let one = all.find(|one| is_owner("StatefulSet", &one.metadata.name))?;
+            let name = format!("StatefulSet {}", one.metadata.full_name());
+            (one.ready_replicas >= one.replicas).then_some((name, one.replicas))
+        };
+        // Gate `databases` checks that the members of a configured database are Ready.
+        let configured = || {
+            let mut all = input.settings.databases.iter();
+            let one = all.find(|one| one.namespace == *namespace && one.pods.selector().matches(labels))?;
+            Some((format!("database {} in {namespace}", one.pods), i64::try_from(one.instances).ok()?))
+        };
+        if let Some((name, count)) = configured().or_else(cluster).or_else(set) {
+            members.entry((name, count, node)).or_default().push(pod);
+        }
+    }
+    let mut claims = BTreeMap::new();
+    for ((name, count, _), pods) in members {
+        if i64::try_from(pods.len()).is_ok_and(|here| here < count) {
+            claims.extend(pods.into_iter().flat_map(claims_of).map(|claim| (claim, name.clone())));
+        }
+    }
+    claims
+}
+
+/// The items of a source that is readable and not stale.
+fn current<'a, T>(input: &'a GateInput<'a>, source: SourceId, listed: &'a Listed<T>) -> Vec<&'a T> {
+    match Draft::new(GateId::LonghornVolumes, input).read(source, listed) {
+        Read::Known(items) => items,
+        Read::Absent | Read::Unreadable | Read::NotQueried => Vec::new(),
+    }
+}
