@@ -73,6 +73,7 @@ mod returning;
 mod run;
 mod sentinel;
 mod settle;
+mod storage;
 mod transitions;
 mod verify;
 

@@ -3,6 +3,7 @@
 use super::commands::Restriction;
 use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::storage::{self, Recheck};
 use super::{Effect, closing, failure, grant, kured_commit, preflight};
 use crate::api::record::Intent;
 use crate::api::{
@@ -65,7 +66,7 @@ pub(super) fn draining(run: &mut Run<'_>) {
     if kured_commit::commit_if_locked(run) {
         return;
     }
-    let Some((node, findings)) = check_preconditions(run, Moment::Cordoned, true) else {
+    let Some((node, mut findings)) = check_preconditions(run, Moment::Cordoned, true) else {
         if run.status.phase != Phase::Draining {
             drain::update_final_counts(run);
         }
@@ -74,10 +75,20 @@ pub(super) fn draining(run: &mut Run<'_>) {
     if update_owner_term(run, node) {
         return;
     }
-    let drained = drain::evaluate(run);
+    let mut drained = drain::evaluate(run);
     if run.is_past_deadline() {
         let why = format!("timed out evicting pods: {}", drain::waiting_line(run));
         return run.back_out(Outcome::DrainDeadline, Phase::Failed, why);
+    }
+    if let DrainState::InProgress(next, _) = &mut drained
+        && Run::worst(&findings).is_none()
+    {
+        match storage::recheck(run, next) {
+            Recheck::Proceed => {}
+            // A step that awaits nothing is followed by a full refresh that includes the volumes.
+            Recheck::NeedsFacts => return run.requeue_in(0),
+            Recheck::Blocked(finding) => storage::report(run, &mut findings, *finding),
+        }
     }
     if !gates_pass(run, &findings) {
         return;

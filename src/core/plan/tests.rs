@@ -20,6 +20,7 @@ mod queue;
 mod recovery;
 mod released;
 mod simulation;
+mod storage;
 mod table;
 mod windows;
 mod world;

@@ -1,0 +1,55 @@
+//! The volumes are checked again before an instance manager is evicted.
+
+use serde_json::json;
+
+use super::simulation::{Simulation, spec};
+use super::world::later;
+use crate::api::{Outcome, Phase, SourceId};
+use crate::drain::EvictionHistory;
+use crate::facts::Observation;
+use crate::plan::{Effect, Step, required_facts};
+
+/// A run that is about to drain a node whose only evictable pod is an instance manager without a budget.
+fn draining() -> Simulation {
+    let mut sim = Simulation::new(spec("reboot", "pod"));
+    sim.scene.world.install_longhorn();
+    sim.scene.world.of(SourceId::TargetPods).remove(1);
+    sim.scene.world.of(SourceId::TargetPods)[0]["metadata"]["labels"] =
+        json!({"longhorn.io/component": "instance-manager"});
+    assert!((0..50).any(|_| sim.advance() && sim.phase() == Phase::Draining), "{}", sim.describe());
+    sim
+}
+
+fn evicts(step: &Step) -> bool {
+    step.effects.iter().any(|effect| matches!(effect, Effect::Evict(_)))
+}
+
+#[test]
+fn instance_manager_is_evicted_only_with_newly_read_volumes() {
+    let mut sim = draining();
+    let (mut record, mut facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
+    assert!(evicts(&sim.decide(&record, &facts, &EvictionHistory::default())));
+    facts.longhorn_volumes = Observation::NotAsked;
+    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    assert!(!evicts(&step) && step.wake_at == sim.scene.now);
+    record.status = Some(step.status);
+    let required = required_facts(&record, &sim.scene.settings, step.awaits.as_ref());
+    assert!(required.sources.contains(&SourceId::LonghornVolumes));
+}
+
+#[test]
+fn replica_that_fails_elsewhere_keeps_the_instance_manager() {
+    let mut sim = draining();
+    sim.scene.world.named(SourceId::LonghornReplicas, "pvc-a-r-worker1")["spec"]["failedAt"] =
+        json!(sim.scene.now.to_string());
+    sim.advance();
+    let finding = |sim: &Simulation| sim.status().findings.into_iter().find(|one| one.gate == "longhorn-volumes");
+    let first = finding(&sim).expect("a finding");
+    assert_eq!(first.reason, "LonghornVolumeDegraded");
+    sim.scene.now = later(sim.scene.now, 10);
+    sim.advance();
+    assert_eq!(finding(&sim), Some(first));
+    assert!((0..200).any(|_| !sim.advance()), "{}", sim.describe());
+    assert_eq!(sim.status().outcome, Outcome::HandoverTimeout.as_str());
+    assert!(sim.scene.world.of(SourceId::TargetPods).iter().any(|pod| pod["metadata"]["name"] == "web-0"));
+}
