@@ -1,7 +1,7 @@
 //! Gate `exclusive`: fewer other nodes are unavailable than the limit, and no other node holds kured's lock.
 //!
-//! Checks: a node is unavailable if it is NotReady, cordoned, being deleted or under maintenance. The target and
-//! `ignore_nodes` are not counted. A control-plane target is blocked by any other unavailable control-plane node,
+//! Checks: a node is unavailable if it is NotReady, cordoned, being deleted, shutting down or under maintenance. The
+//! target and `ignore_nodes` are not counted. A control-plane target is blocked by any other unavailable control-plane node,
 //! regardless of the limit, because losing a second server can cost etcd its quorum (k3s#10942, k3s#2281).
 //!
 //! A lock entry that names an existing node blocks, even if it has expired. An entry that names a deleted node only
@@ -45,7 +45,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
-    let mut special = nodes_that(input, |node| node.is_cordoned() || deletion_taint(node).is_some());
+    let mut special = nodes_that(input, |node| node.is_cordoned() || departure(node).is_some());
     special.extend(nodes_that(input, |node| nodes::not_ready(node).is_some()));
     special.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     // Include every possible holder of kured's lock, regardless of its location and format.
@@ -135,16 +135,9 @@ fn unavailable<'a>(
             let evidence = Evidence::new(&object, field, seen, "not cordoned");
             mark_unavailable(&mut found, name, node.is_control_plane(), format!("cordoned{by}"), None, evidence);
         }
-        if let Some(taint) = deletion_taint(node) {
-            let evidence = Evidence::new(&object, "spec.taints", taint, "not about to be deleted");
-            mark_unavailable(
-                &mut found,
-                name,
-                node.is_control_plane(),
-                "about to be deleted".to_owned(),
-                None,
-                evidence,
-            );
+        if let Some((why, field, value)) = departure(node) {
+            let evidence = Evidence::new(&object, field, value, format!("not {why}"));
+            mark_unavailable(&mut found, name, node.is_control_plane(), why.to_owned(), None, evidence);
         }
     }
     for (&name, run) in runs {
@@ -160,6 +153,29 @@ fn unavailable<'a>(
         mark_unavailable(&mut found, name, control_plane, why, None, evidence);
     }
     found
+}
+
+/// Taints of a node that is off or about to go down, even if it still appears Ready.
+const SHUTDOWN_TAINTS: [&str; 4] = [
+    "node.kubernetes.io/out-of-service",
+    "node.cloudprovider.kubernetes.io/shutdown",
+    "cloud.google.com/impending-node-termination",
+    "karpenter.sh/rebooting",
+];
+
+/// How something else is taking the node away, with the field and value that show it.
+///
+/// Cluster API cordons a node before it drains it. Its `outdated-revision` taint and the cluster autoscaler's
+/// `DeletionCandidate` taint only mark candidates and can stay indefinitely, so they do not count.
+fn departure(node: &Node) -> Option<(&'static str, &'static str, String)> {
+    if let Some(taint) = deletion_taint(node) {
+        return Some(("about to be deleted", "spec.taints", taint.to_owned()));
+    }
+    if let Some(at) = node.metadata.deletion_timestamp {
+        return Some(("being deleted", "metadata.deletionTimestamp", at.to_string()));
+    }
+    let taint = node.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
+    Some(("shutting down", "spec.taints", taint.key.clone()))
 }
 
 fn mark_unavailable<'a>(

@@ -585,3 +585,24 @@ fn evidence_has_one_entry_per_node() {
     assert_eq!(shown, [("Node worker1", "NotReady, cordoned"), ("Node worker3", "NotReady, cordoned")]);
     assert_eq!(finding.since.map(|since| since.to_string()).as_deref(), Some(ago(86_400).as_str()));
 }
+
+#[test]
+fn counts_nodes_that_something_else_is_taking() {
+    let tainted = |key: &str| ("spec", "taints", json!([{"key": key, "effect": "NoSchedule"}]));
+    let rows = [
+        (tainted("karpenter.sh/disrupted"), "worker1 is about to be deleted"),
+        (("metadata", "deletionTimestamp", json!(ago(40))), "worker1 is being deleted"),
+        (tainted("node.kubernetes.io/out-of-service"), "worker1 is shutting down"),
+        (tainted("node.cloudprovider.kubernetes.io/shutdown"), "worker1 is shutting down"),
+        (tainted("DeletionCandidateOfClusterAutoscaler"), "0 other nodes"),
+        (tainted("node.cluster.x-k8s.io/outdated-revision"), "0 other nodes"),
+    ];
+    for ((part, field, value), message) in rows {
+        let (mut case, mut nodes) = (case(), NODES.map(worker));
+        nodes[0][part][field] = value;
+        case.facts.nodes = good(&nodes);
+        let finding = case.evaluate(&GATE);
+        assert!(finding.message.contains(message), "{finding:?}");
+        assert_eq!(finding.blocks(), message.starts_with("worker1"), "{finding:?}");
+    }
+}

@@ -87,7 +87,11 @@ pub(crate) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a st
 
 /// The key of a taint by which a cluster autoscaler or an operator marks the node for deletion.
 pub(crate) fn deletion_taint(node: &Node) -> Option<&str> {
-    node.taints.iter().map(|taint| taint.key.as_str()).find(|key| key.starts_with("ToBeDeleted"))
+    // Karpenter never cordons. Before 1.0, its taint was `karpenter.sh/disruption`.
+    let is_deletion = |key: &&str| {
+        key.starts_with("ToBeDeleted") || matches!(*key, "karpenter.sh/disrupted" | "karpenter.sh/disruption")
+    };
+    node.taints.iter().map(|taint| taint.key.as_str()).find(is_deletion)
 }
 
 /// Whether this field of this object was failing in the same way when the run started, even if it was overridden.
