@@ -35,6 +35,12 @@ pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
     PLUGINS.iter().find(has).copied()
 }
 
+/// Whether a DaemonSet runs Cilium's agents.
+#[must_use]
+pub fn is_cilium(daemon_set: &DaemonSet) -> bool {
+    plugin_of(daemon_set).is_some_and(|plugin| plugin.name == "Cilium")
+}
+
 /// The distinct selectors of the agent pods.
 /// Fails if the DaemonSets are unknown, or if one is malformed, because it could be an agent's.
 pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>, (FailureKind, String)> {

@@ -90,7 +90,8 @@ pub enum RuleTarget {
         group: &'static str,
         /// The plural name, followed by `/subresource` for a subresource.
         resource: &'static str,
-        /// Restricts the rule to these object names. Empty means all. It does not restrict `create` or `list`.
+        /// Restricts the rule to these object names. Empty means all. A `list` must then select one of them by
+        /// `metadata.name`, and a `create` is never allowed.
         names: &'static [&'static str],
     },
     /// A non-resource URL.
@@ -276,12 +277,13 @@ pub fn permissions() -> Vec<Permission> {
 /// namespaces are configurable and might not exist (Longhorn's, for example). ConfigMaps are the exception.
 fn reads() -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for SourceSpec { group, resource, namespaces, .. } in SOURCES {
+    for spec @ SourceSpec { group, resource, namespaces, .. } in SOURCES {
         let scope = match namespaces {
             Namespaces::Own => IN_OWN,
             _ => CLUSTER,
         };
-        let row: Row = (scope, all(group, resource), &["list"], "read by the gates");
+        let target = spec.only_name().map_or(all(group, resource), |name| named(group, resource, name));
+        let row: Row = (scope, target, &["list"], "read by the gates");
         if !rows.contains(&row) {
             rows.push(row);
         }
@@ -323,7 +325,10 @@ mod tests {
                         !deletes || matches!(permission.scope, RbacScope::Namespace(ACTIONS | names::CANARY)),
                         "{permission:?}"
                     );
-                    let narrowed = !names.is_empty() && resource != "serviceaccounts/token";
+                    let is_selected = SOURCES.iter().filter_map(SourceSpec::only_name).any(|name| name == names);
+                    let narrowed = !names.is_empty() && resource != "serviceaccounts/token" && !is_selected;
+                    let reads_all = names.is_empty() && permission.scope == RbacScope::Cluster;
+                    assert!(resource != "configmaps" || !reads_all, "{permission:?}");
                     let blind = permission.verbs.iter().any(|verb| matches!(*verb, "create" | "list" | "watch"));
                     assert!(!(narrowed && blind), "names do not narrow these verbs: {permission:?}");
                     assert!(resource != "serviceaccounts/token" || names == [names::PROBE_ACCOUNT], "{permission:?}");

@@ -63,14 +63,18 @@ macro_rules! source_table {
         CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
         /// CloudNativePG pods on all nodes. Read only if a CloudNativePG cluster exists.
         CnpgPods = "cnpg-pods", cnpg_pods: Pod, CNPG, Dependent, Required;
-        /// PersistentVolumes. Read only if a pod on the target has a claim.
+        /// PersistentVolumes. Read only if a pod on the target has a claim, or a CSI plugin lacks pods.
         PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;
         /// ValidatingWebhookConfigurations.
         ValidatingWebhooks = "validating-webhooks", validating_webhooks: Webhooks, SPEC, Direct, Required;
         /// MutatingWebhookConfigurations.
         MutatingWebhooks = "mutating-webhooks", mutating_webhooks: Webhooks, MUTATING, Direct, Required;
-        /// EndpointSlices of webhooks that fail closed and may run on the target.
+        /// EndpointSlices of webhooks that fail closed and intercept pods or may run on the target.
         WebhookEndpoints = "webhook-endpoints", webhook_endpoints: EndpointSlice, OF_WEBHOOKS, FollowUp, Required;
+        /// Namespaces. Read only if a webhook for pods selects them by label.
+        Namespaces = "namespaces", namespaces: Namespace, SPEC, FollowUp, Optional;
+        /// The pods of DaemonSets that have fewer Ready pods than desired.
+        DaemonPods = "daemon-pods", daemon_pods: Pod, DAEMONS, FollowUp, Required;
         /// Pods on all nodes, as needed to check capacity and identity providers.
         OtherPods = "other-pods", other_pods: Pod, OTHERS, FollowUp, Required;
         /// The pods selected by `[[databases]]`.
@@ -115,6 +119,8 @@ macro_rules! source_table {
         VolumeAttachments = "volume-attachments", volume_attachments: VolumeAttachment, SPEC, Direct, Required;
         /// ConfigMaps in maint's namespace: halt and state.
         ConfigMaps = "config-maps", config_maps: ConfigMap, SPEC, Direct, Required;
+        /// The ConfigMap `cilium-config`. Read only if Cilium is installed.
+        CiliumConfig = "cilium-config", cilium_config: CiliumConfig, SPEC, FollowUp, Optional;
         /// Maintenances.
         Maintenances = "maintenances", maintenances: Maintenance, SPEC, Direct, Required;
         /// MaintenanceReports, including post-checks.

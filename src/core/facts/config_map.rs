@@ -1,4 +1,4 @@
-//! maint's ConfigMaps, which hold the halt and the state persisted between runs.
+//! maint's ConfigMaps, which hold the halt and the state persisted between runs, and Cilium's ConfigMap.
 
 use std::collections::BTreeMap;
 
@@ -30,5 +30,29 @@ impl Source for ConfigMap {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         Ok(Self { metadata: Metadata::of(root)?, data: root.string_map("data")? })
+    }
+}
+
+/// Cilium's settings. A dump lists all ConfigMaps, so any other one is decoded without settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CiliumConfig {
+    /// `metadata.namespace`
+    pub namespace: String,
+    /// `data.ipam`, the IPAM mode.
+    pub ipam: Option<String>,
+}
+
+impl CiliumConfig {
+    /// The name that Cilium's chart gives the ConfigMap.
+    pub const NAME: &'static str = "cilium-config";
+}
+
+impl Source for CiliumConfig {
+    const SPEC: SourceSpec = SourceSpec { id: SourceId::CiliumConfig, namespaces: Namespaces::All, ..ConfigMap::SPEC };
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let Metadata { name, namespace, .. } = Metadata::of(root)?;
+        let ipam = if name == Self::NAME { root.string_map("data")?.remove("ipam") } else { None };
+        Ok(Self { namespace, ipam })
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata, Mount};
+use super::{Fields, Malformed, Metadata, Mount, Pod};
 use crate::api::SourceId;
 
 /// A DaemonSet.
@@ -33,6 +33,29 @@ pub struct DaemonSet {
 impl DaemonSet {
     /// The copy of the object that `kubectl apply` stores. It is large, and maint does not read it.
     const LAST_APPLIED: &'static str = "kubectl.kubernetes.io/last-applied-configuration";
+
+    /// Whether fewer pods are Ready than desired.
+    #[must_use]
+    pub const fn lacks_pods(&self) -> bool {
+        self.ready < self.desired
+    }
+
+    /// Its pod on each node, preferring a Ready one. An unscheduled pod counts for the node that it is meant for.
+    #[must_use]
+    pub fn pods_by_node<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> BTreeMap<&'p str, &'p Pod> {
+        let is_own = |pod: &&Pod| {
+            pod.metadata.namespace == self.metadata.namespace
+                && pod.controller.as_ref().is_some_and(|one| one.kind == "DaemonSet" && one.name == self.metadata.name)
+        };
+        let mut by_node = BTreeMap::new();
+        for pod in pods.filter(is_own) {
+            let Some(node) = pod.node_name.as_ref().or(pod.placement.pinned_to.first()) else { continue };
+            if pod.is_ready() || !by_node.contains_key(node.as_str()) {
+                by_node.insert(node.as_str(), pod);
+            }
+        }
+        by_node
+    }
 
     /// Whether all pods have the current template and the status is up to date.
     pub fn is_rolled_out(&self) -> bool {

@@ -1,7 +1,7 @@
 //! Nodes.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, Resources};
+use super::{Condition, Fields, Malformed, Metadata, PodRequirements, Resources};
 use crate::api::{Document, Owner, SourceId, names};
 
 /// A Node.
@@ -75,6 +75,16 @@ impl Node {
     /// Whether the node is cordoned, by `spec.unschedulable` or by the accompanying taint.
     pub fn is_cordoned(&self) -> bool {
         self.unschedulable || self.taints.iter().any(|taint| taint.key == Self::UNSCHEDULABLE_TAINT)
+    }
+
+    /// Whether the node's taints and labels allow a pod with these requirements.
+    #[must_use]
+    pub fn admits(&self, demand: &PodRequirements) -> bool {
+        let is_tolerated = |taint: &Taint| {
+            taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)
+        };
+        self.taints.iter().all(is_tolerated)
+            && demand.node_selector.iter().all(|(key, value)| self.metadata.labels.get(key) == Some(value))
     }
 
     /// Whether its role label makes it a control-plane node; its value does not matter.

@@ -1,7 +1,7 @@
 //! PersistentVolumes and the nodes that can mount them.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed};
+use super::{Fields, Malformed, Pod};
 use crate::api::SourceId;
 use crate::selector::LabelSelector;
 
@@ -14,6 +14,20 @@ pub struct PersistentVolume {
     pub claim: Option<(String, String)>,
     /// The terms of `spec.nodeAffinity.required`. A node must match one of them. Empty means any node.
     pub nodes: Vec<LabelSelector>,
+    /// `spec.csi.driver`
+    pub csi_driver: Option<String>,
+}
+
+impl PersistentVolume {
+    /// Whether the pod mounts this volume's claim.
+    #[must_use]
+    pub fn is_used_by(&self, pod: &Pod) -> bool {
+        let Some((namespace, claim)) = &self.claim else { return false };
+        // The claim of an ephemeral volume is named `POD-VOLUME`.
+        let ephemeral = claim.strip_prefix(&pod.metadata.name).and_then(|rest| rest.strip_prefix('-'));
+        *namespace == pod.metadata.namespace
+            && pod.placement.claims.iter().any(|one| one == claim || Some(one.as_str()) == ephemeral)
+    }
 }
 
 impl Source for PersistentVolume {
@@ -42,6 +56,8 @@ impl Source for PersistentVolume {
             None => Vec::new(),
         };
         let nodes = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>()?;
-        Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), claim, nodes })
+        let csi_driver =
+            spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
+        Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), claim, nodes, csi_driver })
     }
 }

@@ -106,6 +106,9 @@ impl Pod {
     /// The source for the pods of workloads that a run affects. [`crate::gates::follow_up`] narrows it.
     pub const WORKLOADS: SourceSpec = SourceSpec { id: SourceId::WorkloadPods, ..Self::OTHERS };
 
+    /// The source for the pods of DaemonSets that lack Ready pods. [`crate::gates::follow_up`] narrows it.
+    pub const DAEMONS: SourceSpec = SourceSpec { id: SourceId::DaemonPods, ..Self::OTHERS };
+
     /// The source for network agent pods on all nodes.
     pub const NETWORK_AGENTS: SourceSpec = SourceSpec {
         id: SourceId::NetworkAgentPods,

@@ -60,6 +60,17 @@ pub struct SourceSpec {
     pub built_in: bool,
 }
 
+impl SourceSpec {
+    /// The only name that a live list selects. RBAC can then restrict the `list` permission to that name.
+    #[must_use]
+    pub const fn only_name(&self) -> Option<&'static [&'static str; 1]> {
+        match self.id {
+            SourceId::CiliumConfig => Some(&[super::CiliumConfig::NAME]),
+            _ => None,
+        }
+    }
+}
+
 /// The namespaces in which a kind is listed. Configurable names are resolved from the settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Namespaces {

@@ -1,8 +1,11 @@
 //! Admission webhooks that make the API server reject requests while they are unavailable.
 
+use std::collections::BTreeMap;
+
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed};
+use super::{Fields, Malformed, Namespace};
 use crate::api::SourceId;
+use crate::selector::LabelSelector;
 
 /// A ValidatingWebhookConfiguration or a MutatingWebhookConfiguration.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,6 +23,90 @@ pub struct FailClosedWebhook {
     pub namespace: String,
     /// `clientConfig.service.name`
     pub service: String,
+    /// Whether a rule matches the creation of a pod.
+    pub on_create: bool,
+    /// Whether it is called for the Binding or the Eviction of a pod. These objects have no labels.
+    pub on_subresource: bool,
+    /// `namespaceSelector`
+    pub namespace_selector: LabelSelector,
+    /// `objectSelector`
+    pub object_selector: LabelSelector,
+    /// Whether one of the `matchConditions` negates something and names the Service's namespace. maint does not
+    /// evaluate them, and assumes that any other condition is true.
+    pub exempts_own_namespace: bool,
+}
+
+impl FailClosedWebhook {
+    /// Whether it can reject the eviction of a pod or its replacement.
+    #[must_use]
+    pub const fn affects_pods(&self) -> bool {
+        self.on_create || self.on_subresource
+    }
+
+    /// Whether its namespace selector depends on more than the name of the namespace.
+    #[must_use]
+    pub fn needs_namespace_labels(&self) -> bool {
+        let LabelSelector { match_labels, expressions } = &self.namespace_selector;
+        match_labels.keys().chain(expressions.iter().map(|(key, ..)| key)).any(|key| key != Namespace::NAME_LABEL)
+    }
+
+    /// Whether the name of a namespace is enough to show that the webhook does not apply to it.
+    #[must_use]
+    pub fn excludes_namespace(&self, name: &str) -> bool {
+        let mut by_name = self.namespace_selector.clone();
+        by_name.match_labels.retain(|key, _| key == Namespace::NAME_LABEL);
+        by_name.expressions.retain(|(key, ..)| key == Namespace::NAME_LABEL);
+        (self.exempts_own_namespace && name == self.namespace)
+            || !by_name.matches(&BTreeMap::from([(Namespace::NAME_LABEL.to_owned(), name.to_owned())]))
+    }
+
+    fn of(webhook: &Fields<'_>, service: &Fields<'_>) -> Result<Self, Malformed> {
+        let selector = |key: &str| match webhook.optional_object(key)? {
+            Some(selector) => LabelSelector::of(&selector),
+            None => Ok(LabelSelector::default()),
+        };
+        let (namespace, object_selector) = (service.str("namespace")?, selector("objectSelector")?);
+        let mut exempts_own_namespace = false;
+        for condition in webhook.objects("matchConditions")? {
+            let expression = condition.str("expression")?;
+            exempts_own_namespace |=
+                expression.contains('!') && expression.split(['"', '\'']).any(|literal| literal == namespace);
+        }
+        let on_subresource = matches_create(webhook, "binding")? || matches_create(webhook, "eviction")?;
+        Ok(Self {
+            name: webhook.str("name")?.to_owned(),
+            namespace: namespace.to_owned(),
+            service: service.str("name")?.to_owned(),
+            on_create: matches_create(webhook, "")?,
+            on_subresource: on_subresource && object_selector.matches(&BTreeMap::new()),
+            namespace_selector: selector("namespaceSelector")?,
+            object_selector,
+            exempts_own_namespace,
+        })
+    }
+}
+
+/// Whether a rule matches `CREATE` of a pod's subresource, or of the pod if `subresource` is empty. Follows the API
+/// server's `webhook/predicates/rules`, where `pods/*` also matches the pod itself.
+fn matches_create(webhook: &Fields<'_>, subresource: &str) -> Result<bool, Malformed> {
+    let fits = |pattern: &str, value: &str| pattern == "*" || pattern == value;
+    for rule in webhook.objects("rules")? {
+        let has = |key: &str, value: &str| rule.strings(key).map(|all| all.iter().any(|one| fits(one, value)));
+        let has_resource = rule.strings("resources")?.iter().any(|entry| {
+            let (resource, sub) = entry.split_once('/').unwrap_or((entry.as_str(), ""));
+            fits(resource, "pods") && fits(sub, subresource)
+        });
+        let is_namespaced = rule.optional_str("scope")? != Some("Cluster");
+        if has_resource
+            && is_namespaced
+            && has("operations", "CREATE")?
+            && has("apiGroups", "")?
+            && has("apiVersions", "v1")?
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Webhooks {
@@ -54,11 +141,7 @@ impl Source for Webhooks {
                 continue;
             }
             if let Some(service) = webhook.object("clientConfig")?.optional_object("service")? {
-                closed.push(FailClosedWebhook {
-                    name: webhook.str("name")?.to_owned(),
-                    namespace: service.str("namespace")?.to_owned(),
-                    service: service.str("name")?.to_owned(),
-                });
+                closed.push(FailClosedWebhook::of(&webhook, &service)?);
             }
         }
         Ok(Self { fail_closed: closed })

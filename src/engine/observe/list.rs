@@ -70,10 +70,11 @@ pub(super) async fn read_selected<S: Source>(
     selected: &[Selected],
 ) -> Listed<S> {
     let at = clock.now();
+    let name = spec.only_name().map(|[name]| format!("metadata.name={name}"));
     let all = async {
         let mut items = Vec::new();
         for (index, (namespace, labels)) in selected.iter().enumerate() {
-            let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: None };
+            let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: name.as_deref() };
             let namespace = Some(namespace.as_str()).filter(|name| !name.is_empty());
             let read = one_namespace(reader, clock, spec, namespace, selectors, &mut items).await;
             read.map_err(|(error, pages)| Failure {

@@ -8,7 +8,7 @@ use super::super::support::nodes;
 use super::super::{Draft, GateInput};
 use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::{Node, Pod, PodRequirements, Resources, Taint};
+use crate::facts::{Node, Pod, PodRequirements, Resources};
 
 /// Places the pods by best fit, largest first, and warns about those that do not fit. Returns `None` if capacity cannot
 /// be computed.
@@ -22,7 +22,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving:
     let mut free = free_capacity(draft, input)?;
     to_place.sort_by_key(|(_, demand)| Reverse((demand.requests.bytes, demand.requests.millicores)));
     for (pod, demand) in to_place {
-        let fitting = free.values_mut().filter(|(node, left)| admits(node, demand) && left.can_fit(demand.requests));
+        let fitting = free.values_mut().filter(|(node, left)| node.admits(demand) && left.can_fit(demand.requests));
         if let Some((_, left)) = fitting.min_by_key(|(_, left)| left.bytes) {
             *left = left.combine(demand.requests, u64::saturating_sub);
             continue;
@@ -56,12 +56,4 @@ fn free_capacity<'a>(
         }
     }
     Some(free)
-}
-
-fn admits(node: &Node, demand: &PodRequirements) -> bool {
-    let is_tolerated = |taint: &Taint| {
-        taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)
-    };
-    node.taints.iter().all(is_tolerated)
-        && demand.node_selector.iter().all(|(key, value)| node.metadata.labels.get(key) == Some(value))
 }

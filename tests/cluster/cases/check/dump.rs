@@ -28,6 +28,7 @@ const KINDS: [&str; 28] = [
     "pdb",
     "jobs",
     "persistentvolumes",
+    "namespaces",
     "validatingwebhookconfigurations",
     "mutatingwebhookconfigurations",
     "crd",
