@@ -22,6 +22,7 @@ mod longhorn_system;
 mod longhorn_volumes;
 mod network_agent;
 mod nodes_ready;
+mod replacements;
 mod static_pods;
 mod support;
 mod target;

@@ -37,6 +37,8 @@ macro_rules! gate_table {
             DisruptionBudgets = "disruption-budgets", disruption_budgets;
             /// No pod is lost or left on the node, and DaemonSet pods recover.
             Workloads = "workloads", workloads;
+            /// Evicted pods can be replaced.
+            Replacements = "replacements", replacements;
             /// CloudNativePG clusters are healthy, and any primary on the node can move.
             Databases = "databases", databases;
             /// The network plugin's agents are Ready.
@@ -294,6 +296,16 @@ macro_rules! reason_table {
         DaemonSetPodNotReady: Perhaps, "a Ready pod of the DaemonSet on the node";
         /// A workload has fewer Ready pods than before the run.
         WorkloadNotRecovered: Perhaps, "as many Ready pods as before the run";
+        /// A StatefulSet with a pod on the node is already short of Ready members.
+        StatefulSetDegraded: Perhaps, "all pods of the StatefulSet to be Ready";
+
+        // replacements
+        /// The scheduler or the controller manager is not running.
+        ControlLoopDown: Perhaps, "a running scheduler and controller manager";
+        /// A webhook that fails closed and intercepts pods has no ready backend.
+        WebhookUnavailable: Perhaps, "a ready webhook backend, or the webhook to be removed";
+        /// A CSI plugin, DNS cache or Service proxy is not Ready on a node.
+        NodeServiceNotReady: Perhaps, "a Ready pod of the DaemonSet on that node";
 
         // databases
         /// A PostgreSQL cluster lacks ready instances, or its operator reports that it is not Ready.

@@ -202,9 +202,10 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
 /// become unready.
 pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(state.settings.monitor_period, ClusterEvent::Monitor)];
-    // Renew the kube-controller-manager lease, if the cluster has one.
-    let own = ObjectKey::new("coordination.k8s.io", "leases", "kube-system", "kube-controller-manager");
-    if let Some(lease) = store.object(&own) {
+    // Renew the leases of the control loops, if the cluster has them.
+    for name in ["kube-controller-manager", "kube-scheduler"] {
+        let own = ObjectKey::new("coordination.k8s.io", "leases", "kube-system", name);
+        let Some(lease) = store.object(&own) else { continue };
         let mut lease = Value::clone(lease);
         object::map(&mut lease, "spec").insert("renewTime".to_owned(), json!(object::micros(now)));
         writes.push(Write::Put(own, lease));

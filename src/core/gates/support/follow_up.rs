@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::facts::{Facts, MirrorPod, Pod, Resources};
+use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Pod, PodSelector, Resources};
 use crate::gates::control_plane::etcd;
+use crate::gates::replacements::node_services::{is_csi_plugin, is_node_service};
+use crate::network::is_cilium;
 
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
-/// if no gate needs the source. The target's pods, the nodes and the webhooks must be read first.
+/// if no gate needs the source. The target's pods, the nodes, DaemonSets and webhooks must be read first.
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
     let pods = || facts.target_pods.good();
     let everything = || BTreeSet::from([(String::new(), String::new())]);
@@ -18,7 +20,21 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
         BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
     };
+    let webhooks =
+        || facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.fail_closed);
+    let lacking_pods = || facts.daemon_sets.good().filter(|set| set.lacks_pods());
+    let needs_labels = |webhook: &FailClosedWebhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
+        SourceId::Namespaces if webhooks().any(needs_labels) => everything(),
+        SourceId::DaemonPods => {
+            let is_small = is_small_cluster(facts, settings);
+            lacking_pods().filter(|set| is_small || is_node_service(set)).map(pods_of).collect()
+        }
+        SourceId::CiliumConfig => {
+            let agents = facts.daemon_sets.good().filter(|set| is_cilium(set));
+            agents.map(|set| (set.metadata.namespace.clone(), String::new())).collect()
+        }
+        SourceId::PersistentVolumes if lacking_pods().any(is_csi_plugin) => everything(),
         SourceId::PersistentVolumes if pods().any(|pod| !pod.placement.claims.is_empty()) => everything(),
         SourceId::OtherPods if is_small_cluster(facts, settings) && pods().any(needs_capacity) => everything(),
         SourceId::OtherPods => {
@@ -30,9 +46,8 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::WebhookEndpoints => {
             let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();
-            let all =
-                facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.fail_closed);
-            all.filter(|webhook| namespaces.contains(&webhook.namespace))
+            webhooks()
+                .filter(|webhook| webhook.affects_pods() || namespaces.contains(&webhook.namespace))
                 .map(|webhook| {
                     (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service))
                 })
@@ -54,6 +69,12 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
+}
+
+fn pods_of(set: &DaemonSet) -> (String, String) {
+    let selector = PodSelector { namespace: set.metadata.namespace.clone(), labels: set.selector.clone() };
+    let labels = selector.text();
+    (selector.namespace, labels)
 }
 
 /// Whether the cluster is small enough to list all of its pods.

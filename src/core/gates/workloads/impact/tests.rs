@@ -8,7 +8,6 @@ use crate::api::SourceId::{
 };
 use crate::api::{Finding, Moment, Reason, SourceId, Status};
 use crate::config::Settings;
-use crate::gates::sources_of;
 use crate::gates::support::drain::testing::pod;
 use crate::gates::support::follow_up::selections;
 use crate::gates::testing::{World, dns_endpoint};
@@ -61,11 +60,7 @@ fn extra_sources_are_read_only_when_needed() {
     for source in AT_START_ONLY {
         assert_eq!(selections(*source, &case.facts, &case.settings), []);
         for moment in Moment::ALL {
-            let of_attachments = (*moment, *source) == (Moment::Handover, SourceId::PersistentVolumes);
-            assert_eq!(
-                sources_of(*moment, &case.settings).contains(source),
-                *moment == Moment::Start || of_attachments
-            );
+            assert_eq!(GATE.reads_at(*moment).any(|one| one == *source), *moment == Moment::Start);
         }
     }
 }

@@ -1,0 +1,212 @@
+//! Checks the fail-closed webhooks that the API server calls before it evicts, creates or binds a pod.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Pods;
+use crate::api::{Evidence, Reason, SourceId, names};
+use crate::drain::PodEntry;
+use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
+use crate::gates::support::reading::required;
+use crate::gates::{Draft, GateInput, Read};
+
+/// The fail-closed webhooks that have a rule for pods.
+pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a FailClosedWebhook> {
+    let validating = required(draft, SourceId::ValidatingWebhooks, &input.facts.validating_webhooks);
+    let mutating = required(draft, SourceId::MutatingWebhooks, &input.facts.mutating_webhooks);
+    let all = validating.into_iter().chain(mutating).flatten().flat_map(|one| &one.fail_closed);
+    all.filter(|webhook| webhook.affects_pods()).collect()
+}
+
+/// A Service and the webhooks that it serves.
+struct Backend<'a> {
+    object: String,
+    webhooks: Vec<&'a FailClosedWebhook>,
+    ready: Vec<&'a Endpoint>,
+}
+
+pub(super) fn check<'a>(
+    draft: &mut Draft<'a>,
+    input: &'a GateInput<'a>,
+    webhooks: &[&'a FailClosedWebhook],
+    pods: Pods<'_, 'a>,
+) {
+    if webhooks.is_empty() {
+        return;
+    }
+    let Some(slices) = required(draft, SourceId::WebhookEndpoints, &input.facts.webhook_endpoints) else { return };
+    let backends = backends(webhooks, &slices);
+    let mut matcher = Matcher { draft, input, namespaces: None, not_evaluated: BTreeSet::new() };
+    for backend in backends.iter().filter(|backend| backend.ready.is_empty()) {
+        report_unavailable(&mut matcher, backend, pods);
+    }
+    if let Pods::Evicted(evicted) = pods {
+        report_lost_in_drain(&mut matcher, &backends, evicted);
+    }
+    for name in matcher.not_evaluated {
+        let message = format!("webhook {name} was not evaluated: its namespaceSelector needs the Namespaces");
+        let evidence = Evidence::new(SourceId::Namespaces.as_str(), "read", "not queried", "a list");
+        draft.warn(Reason::NotAsked, message, evidence);
+    }
+}
+
+fn backends<'a>(webhooks: &[&'a FailClosedWebhook], slices: &[&'a EndpointSlice]) -> Vec<Backend<'a>> {
+    let mut services: BTreeMap<(&String, &String), Vec<&FailClosedWebhook>> = BTreeMap::new();
+    for &webhook in webhooks {
+        services.entry((&webhook.namespace, &webhook.service)).or_default().push(webhook);
+    }
+    let mut backends = Vec::new();
+    for ((namespace, name), webhooks) in services {
+        let own = slices.iter().copied().filter(|slice| {
+            slice.metadata.namespace == *namespace && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(name)
+        });
+        let ready = own.flat_map(|slice| &slice.endpoints).filter(|one| one.ready && !one.terminating).collect();
+        backends.push(Backend { object: format!("Service {namespace}/{name}"), webhooks, ready });
+    }
+    backends
+}
+
+/// Blocks if a webhook without a ready backend applies to the pods, and warns otherwise.
+fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, pods: Pods<'_, 'a>) {
+    let input = matcher.input;
+    let rejected = backend.webhooks.iter().find_map(|&webhook| {
+        let effect = match pods {
+            Pods::Evicted(evicted) => {
+                let pod = evicted.iter().map(|entry| entry.pod).find(|pod| matcher.intercepts(webhook, pod))?;
+                format!("pod {} could not be replaced", pod.metadata.full_name())
+            }
+            // In a run, the baseline shows whether the failure is new.
+            Pods::Any if input.run.is_some() || matcher.intercepts_unlabeled_pods(webhook) => {
+                "it rejects new pods".to_owned()
+            }
+            Pods::Any => return None,
+        };
+        Some((webhook, effect))
+    });
+    let describe = |webhook: &FailClosedWebhook| {
+        format!("webhook {} fails closed, and its {} has no ready endpoint", webhook.name, backend.object)
+    };
+    let evidence = Evidence::new(&backend.object, "ready endpoints", "none", ">= 1");
+    if let Some((webhook, effect)) = rejected {
+        let message = format!("{}: {effect}", describe(webhook));
+        super::block(matcher.draft, input, Reason::WebhookUnavailable, message, evidence);
+    } else if let Some(&webhook) = backend.webhooks.first() {
+        matcher.draft.warn(Reason::WebhookUnavailable, describe(webhook), evidence);
+    }
+}
+
+/// Blocks for webhooks whose backends are all evicted and do not come back. A backend comes back if it can run on
+/// another node and no lost webhook intercepts it, which also covers webhooks that intercept each other.
+fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'a>], evicted: &[&PodEntry<'a>]) {
+    let input = matcher.input;
+    let target = input.target;
+    // With one node, every pod waits for the uncordon.
+    let is_alone = input.facts.nodes.known().is_some_and(|nodes| nodes.len() == 1);
+    let can_move = |pod: &Pod| {
+        is_alone || pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != target)
+    };
+    let mut lost: Vec<(&Backend<'a>, Vec<&Pod>)> =
+        backends.iter().filter_map(|backend| Some((backend, evicted_together(backend, target, evicted)?))).collect();
+    for _ in 0..lost.len() {
+        let down: Vec<&'a FailClosedWebhook> =
+            lost.iter().flat_map(|(backend, _)| backend.webhooks.iter().copied()).collect();
+        lost.retain(|(_, pods)| {
+            !pods.iter().any(|pod| can_move(pod) && !down.iter().any(|&webhook| matcher.admits(webhook, pod)))
+        });
+    }
+    for (backend, own) in lost {
+        let is_own = |pod: &Pod| own.iter().any(|one| std::ptr::eq(*one, pod));
+        // Name the backend itself first, because that is a deadlock.
+        let mut pods: Vec<&Pod> = evicted.iter().map(|entry| entry.pod).collect();
+        pods.sort_by_key(|pod| !is_own(pod));
+        let found = pods.into_iter().find_map(|pod| {
+            backend.webhooks.iter().find(|&&webhook| matcher.admits(webhook, pod)).map(|webhook| (webhook, pod))
+        });
+        let Some((webhook, pod)) = found else { continue };
+        let message = format!(
+            "webhook {} fails closed, and the drain evicts all backends of its {}: pod {} could not be replaced",
+            webhook.name,
+            backend.object,
+            pod.metadata.full_name()
+        );
+        let evidence = Evidence::new(&backend.object, format!("ready endpoints outside {target}"), "0", ">= 1");
+        matcher.draft.block(Reason::WebhookOnlyOnTarget, message, evidence);
+    }
+}
+
+/// The pods behind a Service, if the drain can evict all of them before a replacement is ready.
+fn evicted_together<'a>(backend: &Backend<'_>, target: &str, evicted: &[&PodEntry<'a>]) -> Option<Vec<&'a Pod>> {
+    let namespace = &backend.webhooks.first()?.namespace;
+    let mut pods = Vec::new();
+    for endpoint in &backend.ready {
+        let entry = evicted.iter().find(|entry| {
+            let pod = entry.pod;
+            let is_named = endpoint.target_name.as_ref() == Some(&pod.metadata.name);
+            let has_address =
+                endpoint.target_name.is_none() && pod.ips.iter().any(|ip| endpoint.addresses.contains(ip));
+            pod.metadata.namespace == *namespace && (is_named || has_address)
+        })?;
+        let keeps_one = entry.budgets.iter().any(|budget| budget.desired_healthy > 0);
+        if keeps_one || endpoint.node_name.as_deref().is_some_and(|node| node != target) {
+            return None;
+        }
+        pods.push(entry.pod);
+    }
+    (!pods.is_empty()).then_some(pods)
+}
+
+/// Matches webhooks against pods. It reads the Namespaces only if a result depends on their labels.
+struct Matcher<'d, 'a> {
+    draft: &'d mut Draft<'a>,
+    input: &'a GateInput<'a>,
+    namespaces: Option<Read<Vec<&'a Namespace>>>,
+    /// The webhooks that need Namespaces that the input lacks.
+    not_evaluated: BTreeSet<&'a str>,
+}
+
+impl<'a> Matcher<'_, 'a> {
+    /// Whether the webhook must admit the replacement of this pod.
+    fn admits(&mut self, webhook: &'a FailClosedWebhook, pod: &Pod) -> bool {
+        webhook.on_create
+            && webhook.object_selector.matches(&pod.metadata.labels)
+            && self.covers(webhook, &pod.metadata.namespace)
+    }
+
+    /// Whether the webhook is called for any request between the eviction and the start of the replacement.
+    fn intercepts(&mut self, webhook: &'a FailClosedWebhook, pod: &Pod) -> bool {
+        self.admits(webhook, pod) || (webhook.on_subresource && self.covers(webhook, &pod.metadata.namespace))
+    }
+
+    /// Whether the webhook applies to pods that did not opt in, in at least one namespace.
+    fn intercepts_unlabeled_pods(&mut self, webhook: &'a FailClosedWebhook) -> bool {
+        if !webhook.object_selector.matches(&BTreeMap::new()) {
+            return false;
+        }
+        !webhook.needs_namespace_labels()
+            || self.namespaces(webhook).iter().any(|one| webhook.namespace_selector.matches(&one.metadata.labels))
+    }
+
+    fn covers(&mut self, webhook: &'a FailClosedWebhook, namespace: &str) -> bool {
+        if webhook.excludes_namespace(namespace) {
+            return false;
+        }
+        if !webhook.needs_namespace_labels() {
+            return true;
+        }
+        let found = self.namespaces(webhook).iter().find(|one| one.metadata.name == namespace);
+        let matches = found.map(|one| webhook.namespace_selector.matches(&one.metadata.labels));
+        // A namespace that is missing from a known list may have any labels.
+        matches.unwrap_or(matches!(self.namespaces, Some(Read::Known(_))))
+    }
+
+    fn namespaces(&mut self, webhook: &'a FailClosedWebhook) -> &[&'a Namespace] {
+        let (draft, listed) = (&mut *self.draft, &self.input.facts.namespaces);
+        match self.namespaces.get_or_insert_with(|| draft.read(SourceId::Namespaces, listed)) {
+            Read::Known(namespaces) => namespaces,
+            Read::Unreadable => &[],
+            Read::Absent | Read::NotQueried => {
+                self.not_evaluated.insert(&webhook.name);
+                &[]
+            }
+        }
+    }
+}

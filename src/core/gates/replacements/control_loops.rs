@@ -1,0 +1,49 @@
+//! Checks that the controller manager and the scheduler renew their Leases.
+//!
+//! A missing Lease is not a failure: some managed control planes hide it, and k3s on SQLite elects no leader.
+
+use crate::api::{Evidence, Reason, SourceId};
+use crate::facts::{Distribution, Node};
+use crate::gates::support::reading::required;
+use crate::gates::{Draft, GateInput};
+use crate::text::duration;
+
+/// The name of each Lease in `kube-system`, and the effect of losing its holder.
+const LOOPS: [(&str, &str); 2] =
+    [("kube-controller-manager", "evicted pods are not recreated"), ("kube-scheduler", "new pods stay Pending")];
+/// The default of `--leader-elect-lease-duration`, in seconds.
+const DEFAULT_DURATION_SECONDS: i64 = 15;
+/// Seconds allowed after a Lease expires, for a standby to take over and for clock differences.
+const FAILOVER_SECONDS: i64 = 30;
+
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
+    for (name, effect) in LOOPS {
+        let found = leases.iter().find(|one| one.metadata.namespace == "kube-system" && one.metadata.name == name);
+        let Some(lease) = found else { continue };
+        let limit = lease.duration_seconds.unwrap_or(0).max(DEFAULT_DURATION_SECONDS).saturating_add(FAILOVER_SECONDS);
+        // Measured from the read, so that cached Leases do not appear expired.
+        let read_at = input.facts.leases.at().unwrap_or(input.now);
+        let state = match lease.renew_time.map(|renewed| read_at.duration_since(renewed).as_secs()) {
+            Some(age) if age > limit => format!("last renewed {} ago", duration(age)),
+            Some(_) if lease.holder.is_empty() => "released".to_owned(),
+            Some(_) => continue,
+            None => "never renewed".to_owned(),
+        };
+        if is_lone_k3s_server(draft, input) {
+            return;
+        }
+        let message = format!("no {name} is running (its Lease was {state}), so {effect}");
+        let expected = format!("renewed within {}", duration(limit));
+        let evidence = Evidence::new(format!("Lease kube-system/{name}"), "spec.renewTime", state, expected);
+        super::block(draft, input, Reason::ControlLoopDown, message, evidence);
+    }
+}
+
+/// On SQLite, k3s passes `--leader-elect=false` and runs both loops in the API server's process, so a Lease is a
+/// leftover (k3s `pkg/daemons/control/server.go`).
+fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+    let mut servers: Vec<&Node> = required(draft, SourceId::Nodes, &input.facts.nodes).unwrap_or_default();
+    servers.retain(|node| node.is_control_plane() || node.is_etcd());
+    matches!(servers.as_slice(), [server] if server.distribution == Distribution::K3s && !server.is_etcd())
+}

@@ -1,0 +1,144 @@
+//! Checks the DaemonSets that a new pod needs on its node: CSI node plugins, the DNS cache and the Service proxy.
+//!
+//! The scheduler ignores their health, so one broken node among healthy ones can still receive the replacement.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Pods;
+use crate::api::{Evidence, Reason, SourceId};
+use crate::facts::{DaemonSet, Node, PersistentVolume, Pod};
+use crate::gates::support::nodes;
+use crate::gates::support::reading::required;
+use crate::gates::{Draft, GateInput};
+
+/// Names or selector values of the DaemonSets that every pod depends on, from their upstream manifests and charts.
+const FOR_ALL_PODS: [&str; 5] = ["kube-proxy", "node-local-dns", "nodelocaldns", "multus", "rke2-multus"];
+/// Parts of a CSI driver's name that do not identify it.
+const GENERIC_WORDS: [&str; 10] = ["csi", "driver", "storage", "k8s", "kube", "io", "com", "org", "net", "dev"];
+
+fn serves_all_pods(set: &DaemonSet) -> bool {
+    set.selector.values().chain([&set.metadata.name]).any(|name| FOR_ALL_PODS.contains(&name.as_str()))
+}
+
+fn words(name: &str) -> impl Iterator<Item = &str> {
+    name.split(['.', '-'])
+}
+
+/// The arguments, variables and host paths of a DaemonSet. A CSI plugin has its socket path among them.
+fn settings(set: &DaemonSet) -> impl Iterator<Item = &String> {
+    set.containers.iter().flat_map(|container| {
+        let values = container.env.iter().filter_map(|(_, value)| value.as_ref());
+        container.args.iter().chain(values).chain(container.mounts.iter().filter_map(|one| one.host_path.as_ref()))
+    })
+}
+
+/// Whether a DaemonSet looks like a CSI node plugin. node-driver-registrar takes `--kubelet-registration-path`.
+pub(in crate::gates) fn is_csi_plugin(set: &DaemonSet) -> bool {
+    words(&set.metadata.name).any(|word| word == "csi")
+        || settings(set).any(|text| text.contains("kubelet-registration-path") || text.contains("/plugins_registry"))
+}
+
+/// Whether pods can depend on this DaemonSet.
+pub(in crate::gates) fn is_node_service(set: &DaemonSet) -> bool {
+    serves_all_pods(set) || is_csi_plugin(set)
+}
+
+/// How well a plugin matches a driver. A path or argument with the driver's name outranks any similarity of names.
+fn similarity(set: &DaemonSet, driver: &str) -> usize {
+    if settings(set).any(|text| text.split(['/', '=']).any(|part| part == driver)) {
+        return usize::MAX;
+    }
+    let name = set.metadata.full_name();
+    words(driver).filter(|word| !GENERIC_WORDS.contains(word) && name.contains(word)).count()
+}
+
+/// The node services that have fewer Ready pods than desired.
+pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a DaemonSet> {
+    let mut sets = required(draft, SourceId::DaemonSets, &input.facts.daemon_sets).unwrap_or_default();
+    sets.retain(|set| set.lacks_pods() && is_node_service(set));
+    sets
+}
+
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &[&DaemonSet], pods: Pods<'_, 'a>) {
+    if sets.is_empty() {
+        return;
+    }
+    let Some(all_nodes) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
+    let Some(daemons) = required(draft, SourceId::DaemonPods, &input.facts.daemon_pods) else { return };
+    let mut volumes = Vec::new();
+    if sets.iter().any(|set| is_csi_plugin(set)) {
+        volumes = required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
+    }
+    let is_checked = |node: &&Node| !nodes::is_down(node) && !nodes::is_ignored(input.settings, node);
+    let checked: Vec<&Node> = all_nodes.into_iter().filter(is_checked).collect();
+    for set in sets {
+        let served = served_volumes(input, set, &volumes);
+        if !serves_all_pods(set) && served.is_empty() {
+            continue;
+        }
+        let broken = broken_nodes(set, &daemons, &checked);
+        let is_tolerated = u32::try_from(broken.len()).unwrap_or(u32::MAX) < input.settings.limits.max_unavailable;
+        for (node, why) in &broken {
+            let (object, name) = (format!("DaemonSet {}", set.metadata.full_name()), &node.metadata.name);
+            let message = format!("{object} is not Ready on node {name} ({why})");
+            let evidence = Evidence::new(object, format!("Ready pods on {name}"), "none", "1");
+            let is_healthy = |node: &&Node| broken.iter().all(|(one, _)| one.metadata.name != node.metadata.name);
+            let effect = match pods {
+                Pods::Any => (!is_tolerated).then(|| "new pods cannot work there".to_owned()),
+                Pods::Evicted(evicted) => evicted.iter().map(|entry| entry.pod).find_map(|pod| {
+                    let needs_it = serves_all_pods(set) || served.iter().any(|volume| volume.is_used_by(pod));
+                    let fits = |node: &Node| can_receive(input, node, pod, &volumes);
+                    let has_alternative = || is_tolerated && checked.iter().copied().filter(is_healthy).any(fits);
+                    (needs_it && fits(node) && !has_alternative())
+                        .then(|| format!("the replacement of pod {} could not work there", pod.metadata.full_name()))
+                }),
+            };
+            if let Some(effect) = effect {
+                super::block(draft, input, Reason::NodeServiceNotReady, format!("{message}: {effect}"), evidence);
+            } else {
+                draft.warn(Reason::NodeServiceNotReady, message, evidence);
+            }
+        }
+    }
+}
+
+/// The volumes whose driver matches this DaemonSet at least as well as any other.
+fn served_volumes<'a>(
+    input: &GateInput<'_>,
+    set: &DaemonSet,
+    volumes: &[&'a PersistentVolume],
+) -> Vec<&'a PersistentVolume> {
+    let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.good().filter(|one| is_csi_plugin(one)).collect();
+    let mut drivers: BTreeSet<&str> = volumes.iter().filter_map(|volume| volume.csi_driver.as_deref()).collect();
+    drivers.retain(|driver| {
+        let own = similarity(set, driver);
+        own > 0 && plugins.iter().all(|other| similarity(other, driver) <= own)
+    });
+    let is_served = |volume: &&PersistentVolume| volume.csi_driver.as_deref().is_some_and(|one| drivers.contains(one));
+    volumes.iter().copied().filter(is_served).collect()
+}
+
+/// The nodes that should have a Ready pod of the DaemonSet and do not, each with the cause.
+fn broken_nodes<'a>(set: &DaemonSet, pods: &[&Pod], nodes: &[&'a Node]) -> Vec<(&'a Node, String)> {
+    let by_node: BTreeMap<&str, &Pod> = set.pods_by_node(pods.iter().copied());
+    // If all desired pods exist, a node without one is not selected by the DaemonSet.
+    let is_missing_pods = usize::try_from(set.desired).unwrap_or(usize::MAX) > by_node.len();
+    let cause = |node: &Node| match by_node.get(node.metadata.name.as_str()) {
+        Some(pod) => (!pod.is_ready()).then(|| pod.not_ready_reason()),
+        None => is_missing_pods.then(|| "no pod".to_owned()),
+    };
+    nodes.iter().filter_map(|&node| Some((node, cause(node)?))).collect()
+}
+
+/// Whether the scheduler may place the replacement of a pod on this node.
+fn can_receive(input: &GateInput<'_>, node: &Node, pod: &Pod, volumes: &[&PersistentVolume]) -> bool {
+    let (name, pinned) = (&node.metadata.name, &pod.placement.pinned_to);
+    let can_mount = |volume: &&PersistentVolume| {
+        volume.nodes.is_empty() || volume.nodes.iter().any(|term| term.matches(&node.metadata.labels))
+    };
+    name != input.target
+        && !node.is_cordoned()
+        && (pinned.is_empty() || pinned.contains(name))
+        && pod.demand.as_ref().is_none_or(|demand| node.admits(demand))
+        && volumes.iter().filter(|volume| volume.is_used_by(pod)).all(can_mount)
+}
