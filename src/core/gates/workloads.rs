@@ -4,6 +4,7 @@
 //! Checks:
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
+//! - Start: a StatefulSet that is short of members blocks if it has no budget and would be left without a majority.
 //! - Start, warnings only: pods pinned to the node, grace periods longer than the drain timeout, volumes that no other
 //!   node can mount, pods that fit on no other node, selected running Jobs, and fail-closed webhooks or identity
 //!   providers that run only on the target.
@@ -23,10 +24,12 @@
 //!
 //! Runbooks: `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
 //! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
-//! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`
+//! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
+//! `StatefulSetDegraded.md`
 
 mod capacity;
 mod impact;
+mod members;
 pub(crate) mod recovery;
 #[cfg(test)]
 mod tests;
@@ -54,6 +57,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::MutatingWebhooks,
         SourceId::WebhookEndpoints,
         SourceId::OtherPods,
+        SourceId::StatefulSets,
     ],
     reasons: &[
         Reason::PodWithoutController,
@@ -67,6 +71,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
         Reason::WorkloadNotRecovered,
+        Reason::StatefulSetDegraded,
     ],
     default_policy: Policy::Require,
     doc: "no pod on the node is lost, and its DaemonSets and evicted workloads recover",
@@ -83,13 +88,14 @@ fn unused_at(moment: Moment) -> &'static [SourceId] {
     }
 }
 
-/// Sources that only the warnings at the start need.
+/// Sources that only the checks at the start need.
 const AT_START_ONLY: &[SourceId] = &[
     SourceId::PersistentVolumes,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
     SourceId::WebhookEndpoints,
     SourceId::OtherPods,
+    SourceId::StatefulSets,
 ];
 
 /// Maximum number of DaemonSets recorded at the start.
@@ -134,6 +140,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     for warning in &plan.warnings {
         warn(&mut draft, input, warning);
     }
+    members::check(&mut draft, input, &view);
     let note = if impact::report(&mut draft, input, &view) { "" } else { "; capacity on other nodes was not checked" };
     draft.finish(format!("no pod on {} would be lost{note}", input.target))
 }

@@ -45,6 +45,7 @@ const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::PodsRemaining,
     Reason::DaemonSetPodNotReady,
     Reason::WorkloadNotRecovered,
+    Reason::StatefulSetDegraded,
     Reason::DatabasePrimaryCannotMove,
     Reason::DatabasePrimaryOnTarget,
     Reason::DatabaseGoesDown,

@@ -297,3 +297,29 @@ fn corrupt_fields_never_unblock() {
     let bad: Vec<_> = left.iter().filter(|path| !allowed.iter().any(|start| path.starts_with(start))).collect();
     assert!(bad.is_empty(), "{bad:#?}");
 }
+
+#[test]
+fn stateful_set_that_is_short_of_members() {
+    use {Reason::StatefulSetDegraded as Degraded, Status::Block, Status::Pass, Status::Warn};
+    fn vault(world: &mut World, ready: i64, replicas: i64) {
+        world.named(SourceId::TargetPods, "web-a")["metadata"]["ownerReferences"] =
+            json!([{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "vault", "controller": true}]);
+        world.of(SourceId::StatefulSets).push(json!({"metadata": {"name": "vault", "namespace": "shop"},
+            "spec": {"replicas": replicas}, "status": {"readyReplicas": ready}}));
+    }
+    fn with_budget(world: &mut World) {
+        vault(world, 2, 3);
+        world.of(SourceId::PodDisruptionBudgets).push(crate::gates::support::drain::testing::budget("web", 1, 2, 3));
+    }
+    fn failing_on_target(world: &mut World) {
+        vault(world, 2, 3);
+        world.named(SourceId::TargetPods, "web-a")["status"]["conditions"][0]["status"] = json!("False");
+    }
+    check(&[
+        ("all Ready", |w| vault(w, 3, 3), start, Pass, Reason::Passed, ""),
+        ("one of three is sealed", |w| vault(w, 2, 3), start, Block, Degraded, "shop/vault has only 2 of 3"),
+        ("a majority remains", |w| vault(w, 4, 5), start, Warn, Degraded, "leaves 3"),
+        ("a budget decides", with_budget, start, Warn, Degraded, "leaves 1"),
+        ("the failing member is on the target", failing_on_target, start, Pass, Reason::Passed, ""),
+    ]);
+}
