@@ -225,7 +225,7 @@ impl Default for Attachments {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkAgent {
-    /// Each CiliumNode must have the pod CIDRs of its Node (IPAM mode `kubernetes`).
+    /// Each CiliumNode must have the pod CIDRs of its Node, regardless of the IPAM mode in Cilium's ConfigMap.
     pub pod_cidrs_must_agree: bool,
 }
 

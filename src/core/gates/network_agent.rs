@@ -2,8 +2,8 @@
 //! all scopes.
 //!
 //! Checks:
-//! - Start: no agent rollout is in progress, and every Ready node has a Ready agent and no network taint. If
-//!   configured, the pod CIDRs of each CiliumNode match its Node. Agents that reach the API server only through the
+//! - Start: no agent rollout is in progress, and every Ready node has a Ready agent and no network taint. In
+//!   Cilium's IPAM mode `kubernetes`, or if configured, the pod CIDRs of each CiliumNode match its Node. Agents that reach the API server only through the
 //!   target's address cause a warning.
 //! - Handover: the same readiness checks, for the other nodes.
 //! - Verify: the target's agent has been Ready for 30s since the node returned, and the taint is gone. If the target is
@@ -32,19 +32,25 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use super::support::reading::required;
+use super::support::reading::{installed, required};
 use super::support::{nodes, storage};
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{DaemonSet, Node};
-use crate::network::{Plugin, plugin_of};
+use crate::network::{Plugin, is_cilium, plugin_of};
 use agents::AgentChecker;
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::NetworkAgent,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::NetworkAgentPods, SourceId::CiliumNodes],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::DaemonSets,
+        SourceId::NetworkAgentPods,
+        SourceId::CiliumNodes,
+        SourceId::CiliumConfig,
+    ],
     reasons: &[
         Reason::NetworkAgentNotReady,
         Reason::NetworkAgentJustReady,
@@ -72,6 +78,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let pods = required(&mut draft, SourceId::NetworkAgentPods, &input.facts.network_agent_pods);
     let nodes: Option<Vec<&Node>> = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    let mut note = "";
     if let (Some(pods), Some(nodes)) = (pods, nodes) {
         let checker = AgentChecker::new(input, &nodes, &pods);
         let mut problems = Vec::new();
@@ -85,6 +92,15 @@ fn check(input: &GateInput<'_>) -> Finding {
             if let Some(listed) = listed {
                 problems.extend(checker.pod_cidrs(&listed.items));
             }
+        } else if input.moment != Moment::Verify {
+            match uses_node_cidrs(&mut draft, input, &agents) {
+                Some(true) => {
+                    let listed = installed(input, &mut draft, SourceId::CiliumNodes, &input.facts.cilium_nodes);
+                    problems.extend(checker.foreign_pod_cidrs(&listed.unwrap_or_default()));
+                }
+                Some(false) => {}
+                None => note = "; pod CIDRs were not evaluated (no ConfigMap cilium-config)",
+            }
         }
         checker.report(&mut draft, problems);
     }
@@ -94,8 +110,20 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(match input.moment {
         Moment::Verify => format!("the {names} agent on {} is Ready", input.target),
         Moment::Handover => format!("the {names} agents are Ready on all other nodes"),
-        _ => format!("the {names} agents are Ready on all nodes"),
+        _ => format!("the {names} agents are Ready on all nodes{note}"),
     })
+}
+
+/// Whether Cilium takes its pod CIDRs from the Nodes (IPAM mode `kubernetes`). `None` if its ConfigMap was not read.
+fn uses_node_cidrs<'a>(
+    draft: &mut Draft<'a>,
+    input: &'a GateInput<'a>,
+    agents: &[(Plugin, &DaemonSet)],
+) -> Option<bool> {
+    let Some((_, cilium)) = agents.iter().find(|(_, set)| is_cilium(set)) else { return Some(false) };
+    let Read::Known(configs) = draft.read(SourceId::CiliumConfig, &input.facts.cilium_config) else { return None };
+    let mut own = configs.into_iter().filter(|config| config.namespace == cilium.metadata.namespace);
+    Some(own.any(|config| config.ipam.as_deref() == Some("kubernetes")))
 }
 
 /// The nodes whose finding at the start may differ from the rest: those that are not Ready, have a problem, or whose
@@ -113,6 +141,8 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     }
     if input.settings.network_agent.pod_cidrs_must_agree {
         problems.extend(checker.pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
+    } else if facts.cilium_config.good().any(|config| config.ipam.as_deref() == Some("kubernetes")) {
+        problems.extend(checker.foreign_pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
     }
     let failing: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
     let is_outlier = |node: &&Node| {

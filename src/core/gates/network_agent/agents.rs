@@ -195,6 +195,21 @@ impl<'a> AgentChecker<'a> {
         problems
     }
 
+    /// Like [`Self::pod_cidrs`], but only for agents that use a CIDR that their Node does not have. An agent may use
+    /// one address family of a dual-stack Node, or take its CIDRs from annotations if the Node has none.
+    pub(super) fn foreign_pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<Problem<'a>> {
+        let is_foreign = |agent: &&&CiliumNode| {
+            self.checked.get(agent.metadata.name.as_str()).is_some_and(|node| {
+                !node.pod_cidrs.is_empty() && agent.pod_cidrs.iter().any(|cidr| !node.pod_cidrs.contains(cidr))
+            })
+        };
+        let foreign: BTreeSet<&str> =
+            of_agents.iter().filter(is_foreign).map(|one| one.metadata.name.as_str()).collect();
+        let mut problems = self.pod_cidrs(of_agents);
+        problems.retain(|problem| foreign.contains(problem.node));
+        problems
+    }
+
     /// Adds the per-node problems to the draft. Their severity depends on how many workers fail, for any reason.
     pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<Problem<'_>>) {
         let strict =

@@ -604,3 +604,22 @@ fn unreadable_source_is_unknown() {
     case.facts.network_agent_pods = Observation::NotAsked;
     assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "agents and no pods");
 }
+
+#[test]
+fn ipam_mode_comes_from_the_config_map() {
+    fn in_mode(world: &mut World, mode: &str, cidr: &str) {
+        let config = json!({"metadata": {"name": "cilium-config", "namespace": "kube-system"}, "data": {"ipam": mode}});
+        world.of(SourceId::CiliumConfig).push(config);
+        world.named(SourceId::Nodes, "worker3")["spec"]["podCIDRs"] = json!(["10.42.2.0/24", "fd00::/120"]);
+        world.named(SourceId::CiliumNodes, "worker3")["spec"]["ipam"]["podCIDRs"] = json!([cidr]);
+    }
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("a foreign CIDR", cilium, |w| in_mode(w, "kubernetes", "10.0.7.0/24"), start, BLOCK, Reason::NetworkPodCIDRMismatch, "worker3"),
+        ("one of two families", cilium, |w| in_mode(w, "kubernetes", "10.42.2.0/24"), start, PASS, PASSED, ""),
+        ("cluster-pool", cilium, |w| in_mode(w, "cluster-pool", "10.0.7.0/24"), start, PASS, PASSED, ""),
+        ("not in the dump", cilium, unchanged, |c| c.facts.cilium_config = Observation::NotAsked, PASS, PASSED, "not evaluated"),
+        ("forbidden", cilium, unchanged, |c| c.facts.cilium_config = failed(FailureKind::Forbidden), Status::Unknown, Reason::ObservationFailed, ""),
+    ];
+    TABLE.check(rows);
+}
