@@ -9,6 +9,7 @@
 
 mod checks;
 mod cordons;
+mod old_failures;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -120,7 +121,11 @@ impl From<String> for PassResult {
 /// The additional checks, which follow the gates in the output.
 const EXTRA_CHECKS: &[ExtraCheck] = &[
     ExtraCheck { id: "nodes", reads: &[SourceId::Nodes], evaluate: checks::nodes },
-    ExtraCheck { id: "daemon-sets", reads: &[SourceId::DaemonSets, SourceId::Leases], evaluate: checks::daemon_sets },
+    ExtraCheck {
+        id: "daemon-sets",
+        reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::DaemonPods, SourceId::Leases],
+        evaluate: checks::daemon_sets,
+    },
     ExtraCheck { id: "cordons", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: cordons::cordons },
     ExtraCheck { id: "clocks", reads: &[SourceId::Nodes, SourceId::Leases], evaluate: checks::clocks },
     ExtraCheck { id: "boots", reads: &[SourceId::Nodes], evaluate: checks::boots },
@@ -135,6 +140,7 @@ const CAUSES: &[&str] = &[
     "static-pods",
     "kubelet-reachability",
     "network-agent",
+    "replacements",
     "cordons",
     "longhorn-system",
 ];

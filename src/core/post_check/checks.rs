@@ -1,6 +1,6 @@
 //! The additional checks that are not gates: named nodes, DaemonSets, clocks and boots.
 
-use super::{PassResult, PostCheckInput};
+use super::{PassResult, PostCheckInput, old_failures};
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{Evidence, Policy, Reason, SourceId, Status, VerifiedBoot};
 use crate::facts::{DaemonSet, Lease, Node};
@@ -46,7 +46,8 @@ pub(super) fn nodes<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
 }
 
 /// Checks that every DaemonSet has all its pods Ready. The counts are valid only while the controller manager is
-/// running. The policy of gate `workloads` sets the severity.
+/// running. The policy of gate `workloads` sets the severity. Pods that fail regardless of the boot only warn,
+/// except Longhorn's. Gates `network-agent` and `replacements` block on those that other pods need.
 pub(super) fn daemon_sets<'a>(
     draft: &mut Draft<'a>,
     request: &PostCheckInput<'a>,
@@ -62,18 +63,23 @@ pub(super) fn daemon_sets<'a>(
     let is_away = |node: &&Node| nodes_of::not_ready(node).is_some() && nodes_of::is_ignored(input.settings, node);
     let excused = i64::try_from(request.facts.nodes.good().filter(is_away).count()).unwrap_or(0);
     for one in &all {
-        daemon_set(draft, one, if one.desired.saturating_sub(one.ready) <= excused { Status::Warn } else { severity });
+        let is_unrelated = one.lacks_pods() && one.metadata.namespace != input.settings.longhorn.namespace;
+        let old = if is_unrelated { old_failures::count(request.facts, one, request.now) } else { 0 };
+        let is_excused = one.desired.saturating_sub(one.ready) <= excused + old;
+        daemon_set(draft, one, if is_excused { Status::Warn } else { severity }, old);
     }
     let pods: i64 = all.iter().map(|one| one.ready).sum();
     let (sets, pods) = (crate::text::count(all.len(), "DaemonSet"), crate::text::count(pods, "pod"));
     format!("{sets} Ready on every scheduled node ({pods})").into()
 }
 
-fn daemon_set(draft: &mut Draft<'_>, one: &DaemonSet, severity: Status) {
+fn daemon_set(draft: &mut Draft<'_>, one: &DaemonSet, severity: Status, old_failures: i64) {
     let name = format!("{}/{}", one.metadata.namespace, one.metadata.name);
     let object = format!("DaemonSet {name}");
     if one.ready < one.desired {
-        let message = format!("DaemonSet {name} has {} of {} pods Ready", one.ready, one.desired);
+        let note =
+            if old_failures > 0 { format!(" ({old_failures} failing regardless of the boot)") } else { String::new() };
+        let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", one.ready, one.desired);
         let evidence = Evidence::new(object, "status.numberReady", one.ready.to_string(), one.desired.to_string());
         draft.add(severity, Reason::DaemonSetPodNotReady, message, None, vec![evidence]);
     } else if one.metadata.generation.is_some_and(|generation| generation > one.observed_generation) {

@@ -408,3 +408,32 @@ fn alerts_count_only_when_configured_for_settle() {
         assert_eq!(check(&case, &[], false).lines.iter().any(|line| line.id == "alerts"), request, "{moment}");
     }
 }
+
+#[test]
+fn daemon_set_pod_that_fails_regardless_of_the_boot_only_warns() {
+    // Name, DaemonSet, seconds since the boot and since the failure, reason of the Ready condition, restarts, verdict.
+    let rows = [
+        ("before the boot", "exporter", 300, 7_200, "ContainersNotReady", 0, Verdict::Clear),
+        ("days after the boot", "exporter", 900_000, 200_000, "ContainersNotReady", 0, Verdict::Clear),
+        ("an old crash loop", "exporter", 300, 20, "ContainersNotReady", 4_032, Verdict::Clear),
+        ("since the boot", "exporter", 200_000, 200_010, "ContainersNotReady", 600, Verdict::Blocked),
+        ("a short reboot that kept the node Ready", "exporter", 900_000, 60, "ContainersNotReady", 3, Verdict::Blocked),
+        ("marked by the node controller at the power-off", "exporter", 300, 7_200, "", 0, Verdict::Blocked),
+        ("other pods need it", "kube-proxy", 300, 7_200, "ContainersNotReady", 0, Verdict::Blocked),
+    ];
+    for (row, name, booted, failed, reason, restarts, verdict) in rows {
+        let mut world = world();
+        world.of(SourceId::DaemonSets).push(daemon_set(name, 0, 1, (1, 1)));
+        world.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(booted));
+        world.of(SourceId::DaemonPods).push(json!({
+            "metadata": {"name": "a", "namespace": "kube-system",
+                "ownerReferences": [{"kind": "DaemonSet", "name": name, "controller": true}]},
+            "spec": {"nodeName": "worker3"},
+            "status": {"phase": "Running", "containerStatuses": [{"name": "a", "restartCount": restarts}],
+                "conditions": [{"type": "Ready", "status": "False", "reason": reason, "lastTransitionTime": ago(failed)}]},
+        }));
+        let found = check(&world.case(), &[], false);
+        assert_eq!(found.verdict, verdict, "{row}: {found:?}");
+        assert_eq!(line(&found, "daemon-sets").reason, Reason::DaemonSetPodNotReady, "{row}");
+    }
+}
