@@ -98,13 +98,13 @@ const ROWS: &[Row] = &[
         name: "check::leases_forbidden",
         resource: "leases",
         source: "leases",
-        gates: &["nodes-ready", "coredns-replicas", "coredns-spread", "coredns-hpa", "control-plane"],
+        gates: &["nodes-ready", "coredns-replicas", "coredns-spread", "coredns-hpa", "replacements", "control-plane"],
     },
     Row {
         name: "check::daemon_sets_forbidden",
         resource: "daemonsets",
         source: "daemon-sets",
-        gates: &["exclusive", "kured", "network-agent"],
+        gates: &["exclusive", "kured", "replacements", "network-agent"],
     },
     // The DNS gates need no pods, because the Service and its slices list the endpoints.
     Row {
