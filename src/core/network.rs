@@ -36,7 +36,6 @@ pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
 }
 
 /// Whether a DaemonSet runs Cilium's agents.
-#[must_use]
 pub fn is_cilium(daemon_set: &DaemonSet) -> bool {
     plugin_of(daemon_set).is_some_and(|plugin| plugin.name == "Cilium")
 }

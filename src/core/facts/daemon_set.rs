@@ -35,13 +35,11 @@ impl DaemonSet {
     const LAST_APPLIED: &'static str = "kubectl.kubernetes.io/last-applied-configuration";
 
     /// Whether fewer pods are Ready than desired.
-    #[must_use]
     pub const fn lacks_pods(&self) -> bool {
         self.ready < self.desired
     }
 
     /// Its pod on each node, preferring a Ready one. An unscheduled pod counts for the node that it is meant for.
-    #[must_use]
     pub fn pods_by_node<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> BTreeMap<&'p str, &'p Pod> {
         let is_own = |pod: &&Pod| {
             pod.metadata.namespace == self.metadata.namespace

@@ -78,7 +78,6 @@ impl Node {
     }
 
     /// Whether the node's taints and labels allow a pod with these requirements.
-    #[must_use]
     pub fn admits(&self, demand: &PodRequirements) -> bool {
         let is_tolerated = |taint: &Taint| {
             taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)

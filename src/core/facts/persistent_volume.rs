@@ -20,7 +20,6 @@ pub struct PersistentVolume {
 
 impl PersistentVolume {
     /// Whether the pod mounts this volume's claim.
-    #[must_use]
     pub fn is_used_by(&self, pod: &Pod) -> bool {
         let Some((namespace, claim)) = &self.claim else { return false };
         // The claim of an ephemeral volume is named `POD-VOLUME`.

@@ -62,7 +62,6 @@ pub struct SourceSpec {
 
 impl SourceSpec {
     /// The only name that a live list selects. RBAC can then restrict the `list` permission to that name.
-    #[must_use]
     pub const fn only_name(&self) -> Option<&'static [&'static str; 1]> {
         match self.id {
             SourceId::CiliumConfig => Some(&[super::CiliumConfig::NAME]),

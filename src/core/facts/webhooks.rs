@@ -38,20 +38,17 @@ pub struct FailClosedWebhook {
 
 impl FailClosedWebhook {
     /// Whether it can reject the eviction of a pod or its replacement.
-    #[must_use]
     pub const fn affects_pods(&self) -> bool {
         self.on_create || self.on_subresource
     }
 
     /// Whether its namespace selector depends on more than the name of the namespace.
-    #[must_use]
     pub fn needs_namespace_labels(&self) -> bool {
         let LabelSelector { match_labels, expressions } = &self.namespace_selector;
         match_labels.keys().chain(expressions.iter().map(|(key, ..)| key)).any(|key| key != Namespace::NAME_LABEL)
     }
 
     /// Whether the name of a namespace is enough to show that the webhook does not apply to it.
-    #[must_use]
     pub fn excludes_namespace(&self, name: &str) -> bool {
         let mut by_name = self.namespace_selector.clone();
         by_name.match_labels.retain(|key, _| key == Namespace::NAME_LABEL);
