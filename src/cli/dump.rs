@@ -7,6 +7,7 @@
 //!   typed lists of `kubectl get --raw` are not ambiguous.
 //! - A kind with only single objects (`kubectl get KIND NAME`) is unknown without `--complete`, because there may be
 //!   others.
+//! - A pod list that contradicts the controllers and budgets in the dump is unknown.
 //! - An object that appears twice with different contents is an error, because resourceVersions cannot be compared.
 
 mod documents;
@@ -123,6 +124,7 @@ impl Dump {
     pub fn facts(&self, settings: &Settings, at: Timestamp) -> Facts {
         let mut facts = Facts::default();
         facts.fill(&mut Reader { dump: self, settings, at });
+        maint_core::dump::mark_partial_pods(&mut facts, settings);
         facts
     }
 }

@@ -15,6 +15,7 @@ pub mod config;
 pub mod dns;
 pub mod doctor;
 pub mod drain;
+pub mod dump;
 pub mod election;
 pub mod facts;
 pub mod gates;

@@ -7,8 +7,11 @@
 //! Without that condition, members are found by their static pods, by the control-plane label on Talos, or in the
 //! configuration. The gate warns if it finds none. Each server's `/readyz` covers an external datastore.
 //!
+//! A dump has no `/readyz`, so the EndpointSlice of Service `kubernetes` stands in for it.
+//!
 //! When unknown: a server was not queried, its response is inconclusive, or a member reports no status.
 
+mod endpoints;
 pub(super) mod etcd;
 
 use std::collections::BTreeSet;
@@ -51,6 +54,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
     let mut apart = nodes_that(input, |node| servers.iter().any(|server| serves(server, node)));
     apart.extend(input.settings.control_plane.etcd_members.iter().map(String::as_str));
+    apart.extend(input.settings.control_plane.api_servers.keys().map(String::as_str));
     let pods = input.facts.control_plane_pods.good().filter_map(|pod| pod.0.as_deref());
     apart.extend(pods.filter(|pod| pod.is_component("etcd")).filter_map(|pod| pod.node_name.as_deref()));
     apart
@@ -76,7 +80,9 @@ fn check(input: &GateInput<'_>) -> Finding {
             Some(servers.as_slice())
         }
         Read::Absent | Read::NotQueried => {
-            if !may_be_a_dump(input) {
+            if may_be_a_dump(input) {
+                endpoints::check(&mut draft, input, nodes.items.iter().copied());
+            } else {
                 let evidence = Evidence::new(SourceId::ApiServers.as_str(), "/readyz", "not queried", "a response");
                 draft.unknown(Reason::NotAsked, "the API servers were not queried for /readyz", evidence);
             }
@@ -389,6 +395,36 @@ mod tests {
     #[test]
     fn servers() {
         check_all(SERVERS);
+    }
+
+    #[test]
+    fn a_dump_uses_the_endpoint_slice() {
+        let rows: [(&str, &[&str], Status); 9] = [
+            ("all listed", &["10.0.0.1", "10.0.0.2", "10.0.0.3"], PASS),
+            ("another server is missing", &["10.0.0.1", "10.0.0.2"], BLOCK),
+            ("the target's is missing", &["10.0.0.1", "10.0.0.3"], WARN),
+            ("none is listed", &[], BLOCK),
+            ("listed by its ExternalIP", &["203.0.113.1", "10.0.0.2", "10.0.0.3"], PASS),
+            ("an ExternalIP hides no other server", &["203.0.113.1", "10.0.0.2"], BLOCK),
+            ("a shared address", &["10.9.0.1"], PASS),
+            ("another network", &["10.9.0.1", "10.9.0.2", "10.9.0.3"], PASS),
+            ("another network, one missing", &["10.9.0.1", "10.9.0.2"], UNKNOWN),
+        ];
+        for (row, addresses, status) in rows {
+            let mut world = World::healthy();
+            for (index, name) in NODES.into_iter().enumerate() {
+                node(&mut world, name)["status"]["addresses"] = json!([
+                    {"type": "InternalIP", "address": format!("10.0.0.{}", index + 1)},
+                    {"type": "ExternalIP", "address": format!("203.0.113.{}", index + 1)},
+                ]);
+            }
+            let endpoints: Vec<Value> = addresses.iter().map(|ip| json!({"addresses": [ip]})).collect();
+            world.of(SourceId::EndpointSlices).push(json!({"endpoints": endpoints, "metadata": {
+                "name": "kubernetes", "namespace": "default", "labels": {"kubernetes.io/service-name": "kubernetes"}}}));
+            let mut case = world.case();
+            case.facts.api_servers = Observation::NotAsked;
+            assert_eq!(case.evaluate(&GATE).status, status, "{row}");
+        }
     }
 
     #[test]
