@@ -13,7 +13,7 @@ use maint_core::facts::{Facts, Fields, Item, Lease, Node, Observation, Source as
 use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
 use maint_core::text::sanitize;
-use maint_engine::client::{Exchange, connect, get, install_crypto_provider};
+use maint_engine::client::{Exchange, connect, get_with_retries, install_crypto_provider};
 use maint_engine::controller::{KubeRecords, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
 use maint_engine::observe::{KubeReader, LiveObserver};
@@ -216,7 +216,7 @@ impl Session {
         };
         let namespace = &self.settings.namespace;
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{}", names::LEASE);
-        let (code, body) = match get(&self.client, &self.clock, &path, &[], LEASE_TIMEOUT, LEASE_BYTES).await {
+        let (code, body) = match get_with_retries(&self.client, &self.clock, &path, LEASE_TIMEOUT, LEASE_BYTES).await {
             Exchange::Complete { head, body, truncated: false } => (head.status.as_u16(), body),
             Exchange::Complete { .. } => return failed("server", "the Lease is larger than 256 KiB".to_owned()),
             Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => {

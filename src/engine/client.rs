@@ -1,21 +1,24 @@
 //! Kubernetes API clients: a general one, and one per API server address that opens a new connection for each request.
 //!
 //! All clients have short timeouts and always verify certificates. They do not retry, because kube's default would wait
-//! minutes on a 429 or 503.
+//! minutes on a 429 or 503. Reads use [`retry_throttled`] instead.
 
 mod access;
 mod error;
 mod exchange;
 mod failover;
 mod fetch;
+mod retry;
 mod transport;
 mod unpooled;
 
 pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, connect, connect_at};
 pub use error::ClientError;
-pub use exchange::{Exchange, get};
+pub use exchange::{Exchange, get, get_with_retries};
 pub use failover::{EndpointAttempt, Failover, Rotation};
 pub use fetch::{Fetch, HttpFetch};
+pub(crate) use retry::retry_after;
+pub use retry::retry_throttled;
 pub use transport::{Failure, FailureClass, NoToken, classify};
 
 /// Installs the workspace's TLS provider. Call it before building a client. Repeated calls are harmless.

@@ -1,6 +1,6 @@
 //! Reads the cluster into facts: paginated lists, the readiness of each API server, and the matrix.
 //!
-//! A failing source does not affect the others, and failures are not retried here. Each fact is timestamped before its
+//! A failing source does not affect the others, and only a 429 is retried here. Each fact is timestamped before its
 //! first request, so it never appears newer than it is.
 
 mod agents;

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::facts::log_pod::Log;
@@ -111,9 +112,14 @@ pub enum ReadError {
     /// The continue token expired (410), so the list must be restarted.
     #[error("the continue token expired: {0}")]
     Expired(String),
-    /// The kind's storage is initializing (429), because its CRD is new or the API server just started.
-    #[error("{0}")]
-    Starting(String),
+    /// 429: the server is busy, or the kind's storage is initializing because its CRD is new or the server just started.
+    #[error("{detail}")]
+    Throttled {
+        /// The server's response.
+        detail: String,
+        /// `Retry-After`, or zero.
+        retry_after: Duration,
+    },
     /// 401 or 403.
     #[error("{0}")]
     Forbidden(String),
@@ -136,7 +142,7 @@ impl ReadError {
             Self::Forbidden(_) => Some(FailureKind::Forbidden),
             Self::Timeout(_) => Some(FailureKind::Timeout),
             Self::Transport(_) => Some(FailureKind::Transport),
-            Self::Server(_) | Self::Expired(_) | Self::Starting(_) => Some(FailureKind::Server),
+            Self::Server(_) | Self::Expired(_) | Self::Throttled { .. } => Some(FailureKind::Server),
         }
     }
 

@@ -7,7 +7,7 @@ use hyper::body::Body as _;
 use kube::client::Body;
 use maint_core::matrix::classify::{ProbeResult, Response, one_line};
 
-use super::{Failure, FailureClass, classify};
+use super::{Failure, FailureClass, classify, retry_after, retry_throttled};
 use crate::runtime::Clock;
 
 /// The result of a request.
@@ -87,6 +87,22 @@ pub async fn get(
         Ok(exchange) => exchange,
         Err(elapsed) => Exchange::TimedOut(elapsed.limit),
     }
+}
+
+/// Like [`get`], but retries a 429 within `limit`.
+pub async fn get_with_retries(
+    client: &kube::Client,
+    clock: &Clock,
+    path: &str,
+    limit: Duration,
+    body_limit: usize,
+) -> Exchange {
+    let read = || get(client, clock, path, &[], limit, body_limit);
+    let attempts = retry_throttled(clock, limit, read, |exchange| match exchange {
+        Exchange::Complete { head, .. } if head.status == 429 => Some(retry_after(head)),
+        _ => None,
+    });
+    clock.timeout(limit, attempts).await.unwrap_or(Exchange::TimedOut(limit))
 }
 
 async fn exchange(client: &kube::Client, request: http::Request<Body>, body_limit: usize) -> Exchange {

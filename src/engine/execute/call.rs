@@ -9,15 +9,13 @@ use kube::client::Body;
 use serde_json::Value;
 
 use super::WriteError;
+use crate::client::retry_throttled;
 use crate::runtime::Clock;
 
 /// Timeout of a write. The Lease guard must be valid for longer than this when the write is sent.
 pub const WRITE_LIMIT: Duration = Duration::from_secs(8);
 /// Maximum response size. A Maintenance is limited to 64 KiB, and a Node is a few times that.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
-/// A restarted API server rejects the first reads of a custom resource while it fills its cache.
-const READ_RETRIES: usize = 3;
-const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The media type of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,9 +53,11 @@ pub struct Reply {
 }
 
 impl Reply {
-    fn is_storage_initializing(&self) -> bool {
-        let message = self.document.as_deref().filter(|_| self.code == 429).and_then(message_of);
-        message.is_some_and(|message| message.contains("storage is (re)initializing"))
+    /// For a 429, the least time to wait before a read is repeated.
+    #[must_use]
+    pub fn read_delay(result: &Result<Self, WriteError>) -> Option<Duration> {
+        let reply = result.as_ref().ok().filter(|reply| reply.code == 429)?;
+        Some(Duration::from_secs(reply.retry_after_seconds.unwrap_or_default().try_into().unwrap_or_default()))
     }
 
     /// Returns the document of a 2xx response.
@@ -77,7 +77,8 @@ impl Reply {
 /// Exchanges JSON documents with the API server. Fenced writes and user requests are built on it. A kube client
 /// serializes the documents, and an in-memory fake uses them directly.
 pub trait Calls: Send + Sync {
-    /// Sends a request and waits up to `limit` for a response with any status. Writes are never retried.
+    /// Sends a request and waits up to `limit` for a response with any status. A read is retried after a 429.
+    /// Writes are never retried.
     ///
     /// # Errors
     /// [`WriteError::TimedOut`] or [`WriteError::Transport`] if there is no response.
@@ -167,17 +168,13 @@ async fn exchange(
     body: Option<&Value>,
     limit: Duration,
 ) -> Result<Reply, WriteError> {
-    let retries = if method == http::Method::GET { READ_RETRIES } else { 0 };
     let attempt = || exchange_once(client, (&method, path), form, body);
     let attempts = async {
-        for _ in 0..retries {
-            let reply = attempt().await?;
-            if !reply.is_storage_initializing() {
-                return Ok(reply);
-            }
-            clock.sleep(READ_RETRY_DELAY).await;
+        if method == http::Method::GET {
+            retry_throttled(clock, limit, attempt, Reply::read_delay).await
+        } else {
+            attempt().await
         }
-        attempt().await
     };
     clock.timeout(limit, attempts).await.map_err(|elapsed| WriteError::TimedOut { limit: elapsed.limit })?
 }
@@ -250,21 +247,29 @@ mod tests {
     use crate::testing;
 
     #[tokio::test(start_paused = true)]
-    async fn only_reads_wait_for_storage_that_is_initializing() {
+    async fn only_reads_are_retried_after_a_429() {
         let (env, _owner) = testing::env();
-        for (method, rejections, succeeds) in
-            [(http::Method::GET, 3, true), (http::Method::GET, 4, false), (http::Method::POST, 1, false)]
-        {
+        let rows = [
+            ("starting", http::Method::GET, "1", 4, true, 6),
+            ("waits as long as requested", http::Method::GET, "5", 1, true, 5),
+            ("no Retry-After", http::Method::GET, "", 2, true, 1),
+            ("never ends", http::Method::GET, "1", 99, false, 6),
+            ("beyond the deadline", http::Method::GET, "60", 1, false, 0),
+            ("a write", http::Method::POST, "1", 1, false, 0),
+        ];
+        for (row, method, retry_after, rejections, succeeds, seconds) in rows {
             let requests = AtomicUsize::new(0);
             let client = testing::client(move |_| {
                 if requests.fetch_add(1, Ordering::Relaxed) < rejections {
-                    testing::status(429, "TooManyRequests", "storage is (re)initializing")
+                    testing::reply(429, &[("retry-after", retry_after)], "Too many requests")
                 } else {
                     testing::json(200, &json!({}))
                 }
             });
-            let result = send(&client, &env.clock, method.clone(), "/records", BodyFormat::Json, None).await;
-            assert_eq!(result.is_ok(), succeeds, "{method} after {rejections} rejections: {result:?}");
+            let started = env.clock.instant();
+            let result = send(&client, &env.clock, method, "/records", BodyFormat::Json, None).await;
+            let took = env.clock.instant().duration_since(started).as_secs();
+            assert_eq!((result.is_ok(), took), (succeeds, seconds), "{row}: {result:?}");
         }
     }
 

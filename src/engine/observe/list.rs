@@ -7,6 +7,7 @@ use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::{FailureKind, Item, Listed, Namespaces, Observation, Source, SourceSpec};
 
+use crate::client::retry_throttled;
 use crate::ports::{PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
@@ -18,9 +19,6 @@ const MAX_PAGES: usize = 1_000;
 const SOURCE_SECONDS: u64 = 60;
 /// How often a list is restarted after its continue token expires.
 const MAX_RESTARTS: usize = 1;
-/// How often to retry a list while the storage is initializing. The delay below matches the server's `Retry-After`.
-const MAX_WAITS: usize = 3;
-const WAIT: Duration = Duration::from_secs(1);
 
 /// The node that a read is restricted to.
 #[derive(Clone, Copy, Default)]
@@ -201,25 +199,28 @@ async fn one_namespace<S: Source>(
     let first = items.len();
     let mut token: Option<String> = None;
     let mut restarts = 0;
-    let mut waits = 0;
     let mut pages = 0;
     loop {
         let continue_token = token.as_deref();
         let Selectors { labels: label_selector, fields: field_selector } = selectors;
         let request =
             PageRequest { spec, namespace, label_selector, field_selector, continue_token, limit: PAGE_LIMIT };
-        let page = match reader.list_page::<S>(&request).await {
+        let read = retry_throttled(
+            clock,
+            super::PAGE_LIMIT,
+            || reader.list_page::<S>(&request),
+            |page| match page {
+                Err(ReadError::Throttled { retry_after, .. }) => Some(*retry_after),
+                _ => None,
+            },
+        );
+        let page = match read.await {
             Ok(page) => page,
             // The pages so far belong to an older state. Restart, a limited number of times.
             Err(ReadError::Expired(_)) if token.is_some() && restarts < MAX_RESTARTS => {
                 restarts += 1;
                 token = None;
                 items.truncate(first);
-                continue;
-            }
-            Err(ReadError::Starting(_)) if waits < MAX_WAITS => {
-                waits += 1;
-                clock.sleep(WAIT).await;
                 continue;
             }
             Err(error) => return Err((error, pages)),

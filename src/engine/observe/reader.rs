@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::client::{Exchange, FailureClass, get};
+use crate::client::{Exchange, FailureClass, get, retry_after};
 use crate::ports::{Page, PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
@@ -48,7 +48,7 @@ impl Reader for KubeReader {
             Exchange::Complete { truncated: true, .. } => {
                 Err(ReadError::Server(format!("a page exceeds {} MiB", PAGE_BYTES / 1024 / 1024)))
             }
-            Exchange::Complete { head, body, .. } => page(request, head.status.as_u16(), &body),
+            Exchange::Complete { head, body, .. } => page(request, &head, &body),
             Exchange::Interrupted { status, failure } => Err(ReadError::Transport(format!(
                 "HTTP {}, but the body was interrupted: {}",
                 status.as_u16(),
@@ -132,7 +132,8 @@ struct StatusDetails {
     name: String,
 }
 
-fn page<S: Source>(request: &PageRequest<'_>, status: u16, body: &[u8]) -> Result<Page<S>, ReadError> {
+fn page<S: Source>(request: &PageRequest<'_>, head: &http::response::Parts, body: &[u8]) -> Result<Page<S>, ReadError> {
+    let status = head.status.as_u16();
     if status == 200 {
         return list(request, body);
     }
@@ -143,7 +144,7 @@ fn page<S: Source>(request: &PageRequest<'_>, status: u16, body: &[u8]) -> Resul
         401 | 403 => ReadError::Forbidden(text),
         404 if is_absent(request.spec, object.as_ref(), body) => ReadError::Absent,
         410 => ReadError::Expired(text),
-        429 if text.contains("storage is (re)initializing") => ReadError::Starting(text),
+        429 => ReadError::Throttled { detail: text, retry_after: retry_after(head) },
         _ => ReadError::Server(text),
     })
 }

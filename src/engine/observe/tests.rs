@@ -147,12 +147,12 @@ async fn restarts_an_expired_list_once() {
 
 #[tokio::test(start_paused = true)]
 async fn limits_retries_while_storage_initializes() {
-    let starting = || fail(ReadError::Starting("starting".to_owned()));
+    let starting = || fail(ReadError::Throttled { detail: "starting".to_owned(), retry_after: Duration::from_secs(1) });
     let responses = [starting(), starting(), page(&[node("a", None)], None)];
     assert_eq!(names(&nodes_of(Script::default().with("nodes -", responses)).await.0), ["a"]);
 
     let (nodes, script) = nodes_of(Script::default().with("nodes -", [starting()])).await;
-    assert_eq!((failed(&nodes), script.request_count("nodes")), ((FailureKind::Server, "listing nodes: starting"), 4));
+    assert_eq!((failed(&nodes), script.request_count("nodes")), ((FailureKind::Server, "listing nodes: starting"), 7));
 }
 
 #[tokio::test(start_paused = true)]

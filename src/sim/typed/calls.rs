@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_engine::client::retry_throttled;
 use maint_engine::execute::{BodyFormat, Calls, Reply, WriteError};
 use serde_json::Value;
 
@@ -143,6 +144,11 @@ impl Calls for TypedCalls {
             form.media_type().clone_into(&mut request.content_type);
             request.document = Some(Arc::new(body));
         }
-        self.send(&request, limit).await
+        if method != http::Method::GET {
+            return self.send(&request, limit).await;
+        }
+        let clock = &self.0.clock;
+        let attempts = retry_throttled(clock, limit, || self.send(&request, limit), Reply::read_delay);
+        clock.timeout(limit, attempts).await.unwrap_or(Err(WriteError::TimedOut { limit }))
     }
 }

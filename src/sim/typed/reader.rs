@@ -1,6 +1,7 @@
 //! Reads lists and decodes them to facts.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::facts::{Source, SourceSpec};
@@ -67,7 +68,10 @@ fn read_error(spec: &SourceSpec, refusal: &StatusError) -> ReadError {
     match code {
         401 | 403 => ReadError::Forbidden(text),
         410 => ReadError::Expired(text),
-        429 if text.contains("storage is (re)initializing") => ReadError::Starting(text),
+        429 => ReadError::Throttled {
+            detail: text,
+            retry_after: Duration::from_secs(refusal.retry_after().unwrap_or_default()),
+        },
         _ => ReadError::Server(text),
     }
 }
