@@ -121,7 +121,7 @@ fn is_on(server: &ApiServer, node: &str) -> bool {
 pub(super) fn serves(server: &ApiServer, node: &Node) -> bool {
     let host = server.address.rsplit_once(':').map_or(server.address.as_str(), |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');
-    is_on(server, &node.metadata.name) || (server.node.is_none() && node.internal_ips.iter().any(|ip| ip == host))
+    is_on(server, &node.metadata.name) || (server.node.is_none() && node.addresses().iter().any(|ip| ip == host))
 }
 
 fn check_expected_servers(

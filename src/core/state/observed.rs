@@ -120,7 +120,7 @@ impl ObservedServers {
         let mut known = BTreeSet::new();
         for node in &nodes {
             known.insert(node.metadata.name.clone());
-            known.extend(node.internal_ips.iter().cloned());
+            known.extend(node.addresses());
         }
         Some(Self {
             ready: ready_servers(facts),
@@ -158,8 +158,8 @@ fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Opti
         .flat_map(|endpoint| endpoint.addresses.iter().map(String::as_str))
         .collect();
     let servers: Vec<&&Node> = nodes.iter().filter(|node| node.is_control_plane()).collect();
-    let is_listed = |node: &Node| node.internal_ips.iter().any(|ip| listed.contains(ip.as_str()));
-    let is_server_ip = |ip: &str| servers.iter().any(|node| node.internal_ips.iter().any(|own| own == ip));
+    let is_listed = |node: &Node| node.addresses().iter().any(|ip| listed.contains(ip.as_str()));
+    let is_server_ip = |ip: &str| servers.iter().any(|node| node.addresses().iter().any(|own| own == ip));
     if servers.is_empty() || !servers.iter().all(|node| is_listed(node)) || !listed.iter().all(|ip| is_server_ip(ip)) {
         return None;
     }

@@ -113,8 +113,12 @@ impl ServerSet<'_> {
     fn node_of(&self, address: &str) -> Option<String> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']');
+        let is_in = |ips: &[String]| ips.iter().any(|ip| ip == host || ip == address);
+        // k3s advertises `--node-external-ip`. Nodes behind one NAT may share it, so prefer a control-plane node.
+        let external = self.good_nodes().filter(|node| is_in(&node.external_ips));
         self.good_nodes()
-            .find(|node| node.internal_ips.iter().any(|ip| ip == host || ip == address))
+            .find(|node| is_in(&node.internal_ips))
+            .or_else(|| external.min_by_key(|node| !node.is_control_plane()))
             .map(|node| node.metadata.name.clone())
     }
 

@@ -110,6 +110,17 @@ fn combines_labels_settings_stored_state_and_slice() {
 }
 
 #[test]
+fn a_server_that_advertises_its_external_ip_counts_once() {
+    let nodes = [node("a", false, &["10.0.0.2"]), node("s1", true, &["10.0.0.1"])].map(|mut node| {
+        let external = json!({"type": "ExternalIP", "address": "203.0.113.1"});
+        node["status"]["addresses"].as_array_mut().expect("a list").push(external);
+        node
+    });
+    let facts = facts(&nodes, &[], &[slice("default", "kubernetes", &["203.0.113.1"])]);
+    assert_eq!(shown(&facts, &Settings::default()), ["s1 10.0.0.1:6443 on s1"]);
+}
+
+#[test]
 fn fails_when_the_servers_cannot_be_determined() {
     let server = [node("s1", true, &["10.0.0.1"])];
     let mut unread = facts(&server, &[], &[]);
