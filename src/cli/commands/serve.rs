@@ -12,8 +12,8 @@ use crate::cli::{Common, Exit};
 /// Arguments of `serve`.
 #[derive(Debug, Args)]
 pub struct Serve {
-    /// Address that serves kured's queries, /healthz, /readyz, /status and /metrics
-    #[arg(long, default_value = "0.0.0.0:8080", value_name = "ADDRESS:PORT")]
+    /// Address that serves kured's queries, /healthz, /readyz, /status and /metrics; [::] is IPv4 and IPv6
+    #[arg(long, default_value = "[::]:8080", value_name = "ADDRESS:PORT")]
     listen: SocketAddr,
     /// Name of this replica's pod, or another name for this process
     #[arg(long, env = "POD_NAME", default_value = "maint", value_name = "NAME")]
