@@ -8,9 +8,10 @@ mod error;
 mod exchange;
 mod failover;
 mod fetch;
+mod proxy;
 mod retry;
+mod stack;
 mod transport;
-mod unpooled;
 
 pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, connect, connect_at};
 pub use error::ClientError;

@@ -7,7 +7,8 @@ use kube::Config;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use maint_core::matrix::classify::{ProbeResult, one_line};
 
-use super::unpooled::unpooled;
+use super::proxy::Proxy;
+use super::stack::{self, Connections, PluginToken};
 use super::{ClientError, Exchange, FailureClass, get};
 use crate::ports::Servers;
 use crate::probe::ProbeIdentity;
@@ -43,6 +44,8 @@ pub struct Access {
     config: Config,
     /// The display name.
     name: String,
+    proxy: Proxy,
+    token: PluginToken,
 }
 
 impl Access {
@@ -62,18 +65,23 @@ impl Access {
             .as_ref()
             .and_then(|kubeconfig| options.context.clone().or_else(|| kubeconfig.current_context.clone()));
         let in_pod = kubeconfig.is_none();
-        let config = match kubeconfig {
+        let proxy = match &kubeconfig {
+            Some(kubeconfig) => proxy_of(kubeconfig, context.as_deref())?,
+            None => Proxy::default(),
+        };
+        let mut config = match kubeconfig {
             Some(kubeconfig) => from_kubeconfig(kubeconfig, options.context.as_deref()).await?,
             None => Config::incluster().map_err(|error| ClientError::NoKubeconfig {
                 detail: one_line(&format!("no ~/.kube/config; {error}")),
             })?,
         };
+        config.proxy_url = proxy.for_server(&config.cluster_url);
         let name = match context {
             Some(context) => format!("context {context}"),
             None if in_pod => "the pod's service account".to_owned(),
             None => "the kubeconfig".to_owned(),
         };
-        Ok(Self { name, ..Self::from_config(config)? })
+        Ok(Self { name, proxy, ..Self::from_config(config)? })
     }
 
     /// Applies maint's client settings to an existing configuration.
@@ -92,7 +100,12 @@ impl Access {
         // Identify maint in audit logs.
         let agent = http::HeaderValue::from_static(concat!("maint/", env!("CARGO_PKG_VERSION")));
         config.headers.push((http::header::USER_AGENT, agent));
-        Ok(Self { config, name: "a custom configuration".to_owned() })
+        Ok(Self {
+            config,
+            name: "a custom configuration".to_owned(),
+            proxy: Proxy::default(),
+            token: PluginToken::default(),
+        })
     }
 
     /// Returns the URL of the configured server, which is a load balancer or an API server.
@@ -124,13 +137,13 @@ impl Access {
     /// Builds the general client.
     /// Fails if the client cannot be built.
     pub fn client(&self) -> Result<kube::Client, ClientError> {
-        map_build_error(kube::Client::try_from(self.config.clone()), &self.config)
+        map_build_error(stack::build(&self.config, &self.token, Connections::Pooled), &self.config)
     }
 
     /// Builds an unpooled client for the configured server, so that tests need no certificate.
     #[cfg(test)]
     pub(crate) fn unpooled(&self) -> Result<kube::Client, ClientError> {
-        map_build_error(unpooled(&self.config), &self.config)
+        map_build_error(stack::build(&self.config, &self.token, Connections::Unpooled), &self.config)
     }
 }
 
@@ -140,11 +153,13 @@ impl Servers for Access {
     fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<kube::Client, ClientError> {
         let mut config = self.config.clone();
         config.cluster_url = server_url(address)?;
+        // If the configured server is reached directly, so are the API servers behind it.
+        config.proxy_url = config.proxy_url.and(self.proxy.for_server(&config.cluster_url));
         // A server name in the kubeconfig takes precedence over the fallback.
         if config.tls_server_name.is_none() {
             config.tls_server_name = tls_server_name.map(str::to_owned);
         }
-        map_build_error(unpooled(&config), &config)
+        map_build_error(stack::build(&config, &self.token, Connections::Unpooled), &config)
     }
 }
 
@@ -194,6 +209,15 @@ fn is_missing(error: &KubeconfigError) -> bool {
 fn bad_kubeconfig(error: KubeconfigError) -> ClientError {
     let detail = one_line(&error.to_string());
     if is_missing(&error) { ClientError::NoKubeconfig { detail } } else { ClientError::BadKubeconfig { detail } }
+}
+
+fn proxy_of(kubeconfig: &Kubeconfig, context: Option<&str>) -> Result<Proxy, ClientError> {
+    let context = kubeconfig.contexts.iter().find(|one| Some(one.name.as_str()) == context);
+    let name = context.and_then(|one| one.context.as_ref()).map(|context| &context.cluster);
+    let cluster = kubeconfig.clusters.iter().find(|one| Some(&one.name) == name);
+    let configured = cluster.and_then(|one| one.cluster.as_ref()?.proxy_url.as_deref());
+    Proxy::new(configured, |name| std::env::var(name).ok())
+        .map_err(|error| bad_kubeconfig(KubeconfigError::ParseProxyUrl(error)))
 }
 
 async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Result<Config, ClientError> {

@@ -16,7 +16,7 @@ clusters:
 - {name: good, cluster: {server: "https://127.0.0.1:1"}}
 - {name: blind, cluster: {server: "https://127.0.0.1:1", insecure-skip-tls-verify: true}}
 - {name: lost, cluster: {server: "https://127.0.0.1:1", certificate-authority: /nowhere/ca.crt}}
-- {name: proxied, cluster: {server: "https://127.0.0.1:1", proxy-url: "socks5://127.0.0.1:1"}}
+- {name: proxied, cluster: {server: "https://127.0.0.1:1", proxy-url: "ftp://127.0.0.1:1"}}
 users:
 - {name: me, user: {token: t}}
 - {name: keyless, user: {tokenFile: /nowhere/token}}
@@ -226,4 +226,53 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
     assert!(matches!(refused, ClientError::Tls { .. }), "{refused}");
     let odd = connect_at(&options, "not an address", &clock).await.err().expect("no address");
     assert!(!odd.is_transient(), "waiting does not help: {odd}");
+}
+
+/// Starts an HTTP or SOCKS5 proxy that connects every client to `upstream`. Returns its URL.
+async fn fake_proxy(scheme: &'static str, upstream: String) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("bound");
+    let url = format!("{scheme}://{}", listener.local_addr().expect("an address"));
+    let replies: &[&[u8]] =
+        if scheme == "http" { &[b"HTTP/1.1 200 OK\r\n\r\n"] } else { &[&[5, 0], &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]] };
+    let (env, owner) = crate::testing::env();
+    env.tasks.spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            for reply in replies {
+                let _ = client.read(&mut [0; 1_024]).await;
+                let _ = client.write_all(reply).await;
+            }
+            let mut server = tokio::net::TcpStream::connect(&upstream).await.expect("listens");
+            let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+        }
+    });
+    std::mem::forget(owner);
+    url
+}
+
+#[tokio::test]
+async fn all_clients_use_the_proxy_and_share_one_run_of_the_plugin() {
+    install_crypto();
+    for scheme in ["http", "socks5"] {
+        let (root, upstream) = tls_server(&["127.0.0.1"]).await;
+        let runs = file("");
+        let credential =
+            r#"{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"t"}}"#;
+        let script = format!("echo run >> {}; echo '{credential}'", runs.path().display());
+        let kubeconfig = serde_json::json!({
+            "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "me"}}],
+            "clusters": [{"name": "c", "cluster": {
+                "server": "https://127.0.0.1:1", "proxy-url": fake_proxy(scheme, upstream).await}}],
+            "users": [{"name": "me", "user": {"exec": {"apiVersion": "client.authentication.k8s.io/v1",
+                "command": "sh", "args": ["-c", script], "interactiveMode": "Never"}}}],
+        });
+        let kubeconfig = file(&kubeconfig.to_string());
+        let options = AccessOptions { kubeconfig: Some(kubeconfig.path().to_owned()), ..AccessOptions::default() };
+        let mut access = Access::load(&options).await.expect("valid");
+        access.config.root_cert = Some(vec![root]);
+        // Nothing listens on port 1, so only the proxy can connect these clients.
+        for client in [access.client(), Servers::client(&access, "127.0.0.1:1", None)] {
+            check_connection(scheme, &client.expect("built"), &Clock::real()).await.expect(scheme);
+        }
+        assert_eq!(std::fs::read_to_string(runs.path()).expect("readable"), "run\n", "{scheme}");
+    }
 }
