@@ -38,10 +38,13 @@ impl Serve {
             pod: self.pod_name.clone(),
             node: self.node_name.clone(),
         };
-        match serve(env, owner, settings, options, stop_signal()).await? {
-            ReplicaEnd::Stopped(_) => Ok(Exit::Success),
-            end => anyhow::bail!("exiting: {end:?}; this replica must be restarted"),
-        }
+        let reason = match serve(env, owner, settings, options, stop_signal()).await? {
+            ReplicaEnd::Stopped(_) => return Ok(Exit::Success),
+            ReplicaEnd::Lost(lost) => format!("lost leadership: {lost}"),
+            ReplicaEnd::Overtaken => "a newer leader has written a Maintenance".to_owned(),
+            ReplicaEnd::ElectionFailed => "leader election stopped unexpectedly".to_owned(),
+        };
+        anyhow::bail!("exiting: {reason}; this replica must be restarted")
     }
 }
 

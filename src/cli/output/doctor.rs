@@ -147,7 +147,11 @@ fn headline(report: &DoctorReport, style: Style) -> String {
     .into_iter()
     .flatten()
     .collect();
-    let summary = if parts.is_empty() { "no problems found".to_owned() } else { parts.join(", ") };
+    let summary = match (parts.is_empty(), report.verdict) {
+        (true, Verdict::Clear) => "no problems found".to_owned(),
+        (true, _) => "no check returned a result".to_owned(),
+        (false, _) => parts.join(", "),
+    };
     format!("{}: {summary}", style.status(status, label))
 }
 
@@ -194,7 +198,7 @@ mod tests {
                 "NOT READY: 1 problem, 1 unknown, 1 warning",
             ),
             (&[Status::Block, Status::Block], Verdict::Blocked, "NOT READY: 2 problems"),
-            (&[], Verdict::Unknown, "UNKNOWN: no problems found"),
+            (&[], Verdict::Unknown, "UNKNOWN: no check returned a result"),
         ];
         for (statuses, verdict, headline) in rows {
             let origin = Origin { kind: "dump", name: "d".into(), clock: Clock::Given };

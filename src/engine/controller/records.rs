@@ -12,7 +12,7 @@ use crate::runtime::Clock;
 
 /// Page size of a list.
 const PAGE: u32 = 200;
-/// Maximum number of pages in one list. Further pages are not read.
+/// Maximum number of pages in one list. A longer list is an error.
 const MAX_PAGES: usize = 100;
 
 /// Reads Maintenances.
@@ -64,11 +64,11 @@ impl KubeRecords {
                 }
             }
             if token.is_empty() {
-                break;
+                return Ok((records, malformed));
             }
             next = format!("&continue={token}");
         }
-        Ok((records, malformed))
+        Err(WriteError::Server(format!("the list of Maintenances does not end after {MAX_PAGES} pages")))
     }
 
     async fn read(&self, path: &str) -> Result<Value, WriteError> {
@@ -93,5 +93,25 @@ impl Records for KubeRecords {
             tracing::error!(why, "skipped a malformed Maintenance");
         }
         Ok(records)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::execute::KubeReports;
+    use crate::testing;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_list_that_does_not_end_is_an_error() {
+        let endless = |kind: &str| {
+            let page = serde_json::json!({"kind": kind, "metadata": {"continue": "more"}, "items": []});
+            testing::client(move |_| testing::json(200, &page))
+        };
+        let records = KubeRecords::new(endless("MaintenanceList"), Clock::real()).all(true).await.map(drop);
+        let reports = KubeReports::new(endless("MaintenanceReportList"), Clock::real()).all().await.map(drop);
+        for result in [records, reports] {
+            assert!(result.expect_err("truncated").to_string().contains("does not end"));
+        }
     }
 }

@@ -124,11 +124,11 @@ impl<C: Calls> KubeReports<C> {
                 }
             }
             if token.is_empty() {
-                break;
+                return Ok((reports, malformed));
             }
             next = format!("&continue={token}");
         }
-        Ok((reports, malformed))
+        Err(WriteError::Server(format!("the list of MaintenanceReports does not end after {MAX_PAGES} pages")))
     }
 
     async fn list_valid(&self) -> Result<Vec<MaintenanceReport>, WriteError> {

@@ -106,8 +106,8 @@ struct ListDocument<'a> {
     kind: String,
     #[serde(default)]
     metadata: ListMetadata,
-    /// Go encodes an empty list as `null`.
-    #[serde(borrow)]
+    /// Go encodes an empty list as `null`. With `deserialize_with`, a missing key is an error.
+    #[serde(borrow, deserialize_with = "Option::deserialize")]
     items: Option<Vec<&'a RawValue>>,
 }
 

@@ -20,7 +20,7 @@ async fn read(spec: &SourceSpec, reply: impl Fn() -> Reply + Send + Sync + 'stat
 #[tokio::test(start_paused = true)]
 async fn classifies_list_errors() {
     type Row = (&'static str, fn() -> Reply, &'static str, &'static str);
-    let rows: [Row; 20] = [
+    let rows: [Row; 21] = [
         ("CRD missing", no_such_path, "absent", "does not serve this kind"),
         (
             "aggregated kind missing",
@@ -92,7 +92,7 @@ async fn classifies_list_errors() {
             "a single object",
             || answer(200, &json!({"kind": "Volume", "metadata": {"name": "v"}})),
             "server",
-            "expected VolumeList, found Volume)",
+            "missing field `items`",
         ),
         (
             "another list",
@@ -100,6 +100,7 @@ async fn classifies_list_errors() {
             "server",
             "expected VolumeList, found NodeList",
         ),
+        ("no items", || answer(200, &json!({"kind": "VolumeList"})), "server", "missing field `items`"),
         ("items of another type", || answer(200, &json!({"kind": "VolumeList", "items": {}})), "server", "not a list"),
     ];
     for (row, reply, category, part) in rows {
