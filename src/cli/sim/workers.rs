@@ -1,6 +1,5 @@
 //! Runs simulations in parallel and collects their results.
 
-use std::io::IsTerminal as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,7 +12,7 @@ use maint_sim::scenarios::Transport;
 use tokio::sync::mpsc;
 
 use super::super::interrupt::Interrupts;
-use super::super::terminal;
+use super::super::terminal::Screen;
 use super::simulate;
 
 /// The capacity of the channel for outcomes.
@@ -71,7 +70,7 @@ impl Batch {
             .collect();
         drop(sender);
         let mut interrupts = Interrupts::listen()?;
-        let mut progress = Progress::new(self);
+        let (mut screen, total) = (Screen::new(), self.last - self.first + 1);
         let mut results = BatchResults::default();
         loop {
             tokio::select! {
@@ -84,13 +83,16 @@ impl Batch {
                 received = receiver.recv() => match received {
                     Some((outcome, took)) => {
                         results.add(self.with_timeline, outcome, took);
-                        progress.show(&results.tally)?;
+                        let (done, failed) = (results.tally.total(), results.tally.failed.len());
+                        if done.is_multiple_of(PROGRESS_STEP) {
+                            screen.live(&format!("{done} of {total} simulations, {failed} failed"))?;
+                        }
                     }
                     None => break,
                 },
             }
         }
-        progress.clear()?;
+        screen.clear()?;
         for worker in workers {
             worker.await??;
         }
@@ -144,33 +146,6 @@ impl BatchResults {
             self.shrunk.push(tokio::task::spawn_blocking(move || batch::shrink(transport, &bad)).await??);
         }
         Ok(())
-    }
-}
-
-/// A progress line, shown only on a terminal.
-struct Progress {
-    total: u64,
-    shown: bool,
-    on: bool,
-}
-
-impl Progress {
-    fn new(batch: &Batch) -> Self {
-        let total = batch.last - batch.first + 1;
-        Self { total, shown: false, on: total > 1 && std::io::stderr().is_terminal() }
-    }
-
-    fn show(&mut self, tally: &Tally) -> std::io::Result<()> {
-        let done = tally.total();
-        if !self.on || !done.is_multiple_of(PROGRESS_STEP) {
-            return Ok(());
-        }
-        self.shown = true;
-        terminal::stderr(&format!("\r\u{1b}[K{done} of {} simulations, {} failed", self.total, tally.failed.len()))
-    }
-
-    fn clear(&self) -> std::io::Result<()> {
-        if self.shown { terminal::stderr("\r\u{1b}[K") } else { Ok(()) }
     }
 }
 
