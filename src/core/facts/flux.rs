@@ -13,6 +13,8 @@ pub struct FluxObject {
     pub suspended: bool,
     /// `status.observedGeneration`. `None` until the controller has seen the object.
     pub observed_generation: Option<i64>,
+    /// `observedGeneration` of the Ready condition.
+    pub ready_generation: Option<i64>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -33,7 +35,14 @@ pub enum FluxState<'a> {
 impl FluxObject {
     fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
+        let mut ready_generation = None;
+        for condition in status.as_ref().map_or_else(|| Ok(Vec::new()), |status| status.objects("conditions"))? {
+            if condition.optional_str("type")? == Some("Ready") {
+                ready_generation = condition.optional_i64("observedGeneration")?;
+            }
+        }
         Ok(Self {
+            ready_generation,
             metadata: Metadata::of(root)?,
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
             observed_generation: status
@@ -52,10 +61,15 @@ impl FluxObject {
     pub fn state(&self) -> FluxState<'_> {
         let ready = self.condition("Ready");
         let stalled = self.condition("Stalled").filter(|one| one.status == TriState::True);
+        // kustomize-controller advances `status.observedGeneration` only on success (`finalizeStatus`).
+        let is_current = self.ready_generation.is_some() && self.ready_generation == self.metadata.generation;
+        let failed = ready.filter(|one| is_current && one.status == TriState::False);
         if self.suspended {
             FluxState::Suspended
         } else if let Some(stalled) = stalled {
             FluxState::Failing(ready.filter(|one| one.status == TriState::False).unwrap_or(stalled))
+        } else if let Some(failed) = failed {
+            FluxState::Failing(failed)
         } else if self.observed_generation.is_none() || self.observed_generation != self.metadata.generation {
             FluxState::Reconciling(ready)
         } else {

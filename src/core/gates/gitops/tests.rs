@@ -48,6 +48,13 @@ fn ready(object: &mut Value, status: &str, reason: &str, message: &str) {
     });
 }
 
+/// The spec is at generation 6, and the last success was at 5.
+fn failed_at_generation(object: &mut Value, generation: i64) {
+    ready(object, "False", "ArtifactFailed", "path not found");
+    object["metadata"]["generation"] = json!(6);
+    object["status"]["conditions"][0]["observedGeneration"] = json!(generation);
+}
+
 fn start(_: &mut Case) {}
 fn handover(case: &mut Case) {
     case.moment = Moment::Handover;
@@ -190,6 +197,22 @@ const UNHEALTHY: &[Row] = &[
         Status::Block,
         Reason::GitOpsReconciling,
         "Kustomization flux-system/apps is reconciling (ReconciliationSucceeded: Applied revision",
+    ),
+    (
+        "failing since the spec changed",
+        |w| failed_at_generation(apps(w), 6),
+        start,
+        Status::Block,
+        Reason::GitOpsFailing,
+        "is failing (ArtifactFailed",
+    ),
+    (
+        "the failure belongs to the previous spec",
+        |w| failed_at_generation(apps(w), 5),
+        start,
+        Status::Block,
+        Reason::GitOpsReconciling,
+        "is reconciling",
     ),
     (
         "just created",
