@@ -102,6 +102,14 @@ impl Finding {
     /// The maximum number of evidence entries per finding. Further entries are only counted.
     pub const MAX_EVIDENCE: usize = 20;
 
+    /// Sets a start time that maint recorded itself, and updates the remediation for that age.
+    pub fn set_since(&mut self, since: Option<Timestamp>) {
+        self.since = since;
+        if let Some(now) = self.observed_at {
+            self.outlook = self.outlook.take().map(|remediation| remediation.aged(self.gate, since, now));
+        }
+    }
+
     /// Whether this finding blocks a run. Findings of a gate with policy `warn` never do, because their status has
     /// already been lowered.
     pub fn blocks(&self) -> bool {

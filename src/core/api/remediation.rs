@@ -2,12 +2,15 @@
 
 use std::fmt;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
-use super::Reason;
 use super::catalog::default_remediation;
 use super::gate::names;
+use super::{GateId, Reason};
+
+/// The age at which a problem is no longer expected to resolve by itself.
+const PERSISTENT_AFTER: SignedDuration = SignedDuration::from_hours(24);
 
 names! {
     /// Whether a problem resolves without user action, from best to worst.
@@ -46,6 +49,15 @@ impl Remediation {
         Self { heals, wait_ends, ..self }
     }
 
+    /// Withdraws the claim that a problem resolves by itself once it has lasted for more than a day. A wait with a known
+    /// end is not affected, and neither is the wait for a window.
+    #[must_use]
+    pub fn aged(self, gate: GateId, since: Option<Timestamp>, now: Timestamp) -> Self {
+        let is_old = since.is_some_and(|since| now.duration_since(since) > PERSISTENT_AFTER);
+        let is_scheduled = gate == GateId::Window || self.wait_ends.is_some_and(|end| end > now);
+        if is_old && !is_scheduled { self.with_resolution(SelfResolving::No, None) } else { self }
+    }
+
     /// Combines the remediations of several problems, or returns `None` if there are none.
     ///
     /// The result names the needs of the first and of the hardest problem. It resolves like the hardest one, and its
@@ -79,6 +91,23 @@ impl fmt::Display for Remediation {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn old_problem_does_not_resolve_by_itself() {
+        let hour = |hour: i64| Timestamp::from_second(hour * 3_600).expect("a time");
+        let rows = [
+            (GateId::Backups, None, None, SelfResolving::Yes),
+            (GateId::Backups, Some(76), None, SelfResolving::Yes),
+            (GateId::Backups, Some(75), None, SelfResolving::No),
+            (GateId::Backups, Some(0), Some(99), SelfResolving::No),
+            (GateId::Backups, Some(0), Some(101), SelfResolving::Yes),
+            (GateId::Window, Some(0), None, SelfResolving::Yes),
+        ];
+        for (gate, since, end, expected) in rows {
+            let fresh = Remediation::of(Reason::BackupRunning).with_resolution(SelfResolving::Yes, end.map(hour));
+            assert_eq!(fresh.aged(gate, since.map(hour), hour(100)).heals, expected, "{gate} {since:?} {end:?}");
+        }
+    }
 
     #[test]
     fn combines_the_hardest_need_with_the_latest_wait() {

@@ -119,7 +119,7 @@ impl FindingTimes {
         for finding in findings.iter_mut().filter(|finding| finding.since.is_none() && is_cluster_wide(finding)) {
             let Some(object) = finding.evidence.first().map(|evidence| evidence.object.clone()) else { continue };
             let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), object);
-            finding.since = self.0.get(&key).copied();
+            finding.set_since(self.0.get(&key).copied());
         }
     }
 }
@@ -129,7 +129,7 @@ pub fn fill_since_from_request(request: &Maintenance, findings: &mut [Finding]) 
     for finding in findings.iter_mut().filter(|finding| finding.since.is_none()) {
         let Some(first) = finding.evidence.first() else { continue };
         let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.clone());
-        finding.since = request.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since);
+        finding.set_since(request.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since));
     }
 }
 

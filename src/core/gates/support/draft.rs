@@ -190,7 +190,10 @@ impl<'a> Draft<'a> {
         // If anything blocks, warnings do not contribute to the remediation.
         let relevant = self.problems.iter_mut().filter(|problem| problem.status >= status.min(Status::Unknown));
         let remediations: Vec<Remediation> = relevant
-            .map(|problem| problem.remediation.take().unwrap_or_else(|| Remediation::of(problem.reason)))
+            .map(|problem| {
+                let remediation = problem.remediation.take().unwrap_or_else(|| Remediation::of(problem.reason));
+                remediation.aged(self.gate, problem.since, self.input.now)
+            })
             .collect();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();
         let evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
@@ -278,6 +281,22 @@ mod tests {
             Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: input.now };
         let _ = draft.read(SourceId::Nodes, &refused);
         assert_eq!(heals(&draft), Some(SelfResolving::No));
+    }
+
+    #[test]
+    fn age_changes_the_remediation() {
+        let case = Case::default();
+        let input = case.input();
+        let old = Some(input.now - jiff::SignedDuration::from_hours(72));
+        let finding = |since| {
+            let mut draft = Draft::new(GateId::Upgrades, &input);
+            draft.add(Status::Block, Reason::HelmJobRunning, String::new(), since, Vec::new());
+            Finding { observed_at: Some(input.now), ..draft.finish("fine") }
+        };
+        let mut filled = finding(None);
+        filled.set_since(old);
+        let heals = [finding(None), finding(old), filled].map(|one| one.outlook.expect("a remediation").heals);
+        assert_eq!(heals, [SelfResolving::Perhaps, SelfResolving::No, SelfResolving::No]);
     }
 
     #[test]
