@@ -371,6 +371,8 @@ macro_rules! reason_table {
         BackupPodOnTarget: Yes, "that pod to finish";
         /// Longhorn is copying or cleaning up data of a volume on the target.
         LonghornWorkOnTarget: Yes, "the Longhorn operation to finish";
+        /// A backup or restore has been unfinished for so long that maint does not wait for it.
+        BackupAbandoned: No, "the abandoned object to be deleted";
 
         // virtual-machines
         /// A virtual machine on the target requires live migration but cannot migrate.

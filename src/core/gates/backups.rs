@@ -8,7 +8,7 @@
 //! - CloudNativePG: no cluster with an instance on the target is being backed up.
 //! - VolSync, k8up, Velero data movers and Longhorn recurring jobs: none of their pods is running on the target.
 //!
-//! Every phase that is not known to be final counts as in progress.
+//! Every phase that is not known to be final counts as in progress. An abandoned object only warns, see `abandoned`.
 //!
 //! Why: a backup that loses its node fails or hangs (longhorn#9168, #7854, #7956), and an interrupted restore leaves a
 //! partial volume. Both finish by themselves, so the run waits.
@@ -21,8 +21,9 @@
 //! When unknown: an installed kind could not be listed, or an object is malformed.
 //!
 //! Runbooks: `runbooks/BackupRunning.md`, `runbooks/RestoreRunning.md`, `runbooks/BackupPodOnTarget.md`,
-//! `runbooks/LonghornWorkOnTarget.md`
+//! `runbooks/LonghornWorkOnTarget.md`, `runbooks/BackupAbandoned.md`
 
+mod abandoned;
 mod longhorn;
 #[cfg(test)]
 mod tests;
@@ -55,7 +56,13 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::CnpgClusters,
         SourceId::CnpgPods,
     ],
-    reasons: &[Reason::RestoreRunning, Reason::BackupRunning, Reason::BackupPodOnTarget, Reason::LonghornWorkOnTarget],
+    reasons: &[
+        Reason::RestoreRunning,
+        Reason::BackupRunning,
+        Reason::BackupPodOnTarget,
+        Reason::LonghornWorkOnTarget,
+        Reason::BackupAbandoned,
+    ],
     default_policy: Policy::Require,
     doc: "no running backup or restore involves the node",
     check,
@@ -109,17 +116,25 @@ struct Job<'a> {
     /// The subject for the message, such as ` of volume ...`.
     about: String,
     reason: Reason,
+    /// When the last successful backup of the same subject started.
+    last_success: Option<Timestamp>,
 }
 
 impl Job<'_> {
-    fn report(&self, draft: &mut Draft<'_>) {
-        let Self { kind, tool, metadata, progress, field, about, reason } = self;
+    fn report(&self, draft: &mut Draft<'_>, now: Timestamp) {
+        let Self { kind, tool, metadata, progress, field, about, reason, last_success } = self;
+        // Longhorn reports the time of the snapshot, which can be much older than its backup.
+        let started = progress.since.max(metadata.created);
         let phase = phase_or_new(&progress.phase);
-        let since = progress.since.map_or_else(String::new, |since| format!(", since {since}"));
+        let since = started.map_or_else(String::new, |since| format!(", since {since}"));
         let operation = kind.to_lowercase();
-        let message = format!("{tool} {operation} {}{about} is in progress ({phase}{since})", metadata.full_name());
+        let name = format!("{tool} {operation} {}{about}", metadata.full_name());
         let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "finished");
-        add_block(draft, *reason, message, progress.since, evidence);
+        if let Some(why) = abandoned::why(started, *last_success, now) {
+            let message = format!("{name} appears abandoned ({phase}{since}): {why}");
+            return draft.add(Status::Warn, Reason::BackupAbandoned, message, started, vec![evidence]);
+        }
+        add_block(draft, *reason, format!("{name} is in progress ({phase}{since})"), started, evidence);
     }
 }
 
@@ -146,14 +161,14 @@ fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     }
     let mut one = |kind, metadata, progress: &Progress, reason| {
         if !VELERO_FINAL_PHASES.contains(&progress.phase.as_str()) {
-            let job =
-                Job { kind, tool: "Velero", metadata, progress, field: "status.phase", about: String::new(), reason };
-            job.report(draft);
+            let (tool, field, about) = ("Velero", "status.phase", String::new());
+            Job { kind, tool, metadata, progress, field, about, reason, last_success: None }.report(draft, input.now);
         }
     };
     for restore in restores.unwrap_or_default() {
         one("Restore", &restore.metadata, &restore.progress, Reason::RestoreRunning);
     }
+    // Velero's backups can overlap, so a later success says nothing about an earlier backup.
     for backup in backups.unwrap_or_default() {
         one("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning);
     }
@@ -195,7 +210,12 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
             let about = format!(" of PostgreSQL cluster {}/{}", backup.metadata.namespace, backup.subject);
             let (metadata, progress) = (&backup.metadata, &backup.progress);
             let (kind, tool, field, reason) = ("Backup", "CloudNativePG", "status.phase", Reason::BackupRunning);
-            Job { kind, tool, metadata, progress, field, about, reason }.report(draft);
+            let same = facts
+                .cnpg_backups
+                .good()
+                .filter(|other| other.subject == backup.subject && other.metadata.namespace == metadata.namespace);
+            let last_success = abandoned::last_success(same.map(|other| &other.progress), "completed");
+            Job { kind, tool, metadata, progress, field, about, reason, last_success }.report(draft, input.now);
         }
     }
     true
@@ -240,6 +260,10 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
         let message =
             format!("pod {name} on {target} is a {tool} destination; any transfer in progress would be interrupted");
         return draft.warn(Reason::BackupPodOnTarget, message, evidence);
+    }
+    if let Some(why) = abandoned::why(pod.metadata.created, None, input.now).filter(|_| pod.phase == "Pending") {
+        let message = format!("pod {name} of {tool} on {target} is still Pending: {why}");
+        return draft.add(Status::Warn, Reason::BackupAbandoned, message, pod.metadata.created, vec![evidence]);
     }
     add_block(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
 }

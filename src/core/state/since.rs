@@ -53,6 +53,7 @@ const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::NetworkAgentPinnedToTarget,
     Reason::RestoreRunning,
     Reason::BackupRunning,
+    Reason::BackupAbandoned,
     Reason::BackupPodOnTarget,
     Reason::LonghornWorkOnTarget,
     Reason::VirtualMachineCannotMove,

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::support::storage::required;
 use super::super::{Draft, GateInput};
-use super::{Job, add_block, optional};
-use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
+use super::{Job, abandoned, add_block, optional};
+use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, SourceId, Strategy};
 use crate::facts::backup::Progress;
 use crate::facts::longhorn::Volume;
 use crate::facts::{Facts, Metadata};
@@ -56,7 +56,10 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
         if !FINAL_STATES.contains(&backup.progress.phase.as_str()) && places.involves_target(input, &backup.subject) {
             let about =
                 if backup.subject.is_empty() { String::new() } else { format!(" of volume {}", backup.subject) };
-            report(draft, "Backup", &backup.metadata, &backup.progress, about, Reason::BackupRunning);
+            let same = facts.longhorn_backups.good().filter(|other| other.subject == backup.subject);
+            let last_success = abandoned::last_success(same.map(|other| &other.progress), "Completed");
+            let job = job("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning);
+            Job { about, last_success, ..job }.report(draft, input.now);
         }
     }
     let system_backups = optional(draft, SourceId::LonghornSystemBackups, &facts.longhorn_system_backups);
@@ -64,10 +67,13 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
     if input.moment == Moment::Start {
         let works = |progress: &Progress| !SYSTEM_FINAL_STATES.contains(&progress.phase.as_str());
         for one in system_restores.into_iter().flatten().filter(|one| works(&one.progress)) {
-            report(draft, "SystemRestore", &one.metadata, &one.progress, String::new(), Reason::RestoreRunning);
+            job("SystemRestore", &one.metadata, &one.progress, Reason::RestoreRunning).report(draft, input.now);
         }
+        let last_success =
+            abandoned::last_success(facts.longhorn_system_backups.good().map(|one| &one.progress), "Ready");
         for one in system_backups.into_iter().flatten().filter(|one| works(&one.progress)) {
-            report(draft, "SystemBackup", &one.metadata, &one.progress, String::new(), Reason::BackupRunning);
+            let job = job("SystemBackup", &one.metadata, &one.progress, Reason::BackupRunning);
+            Job { last_success, ..job }.report(draft, input.now);
         }
     }
     true
@@ -91,8 +97,9 @@ pub(super) fn busy_nodes(facts: &Facts) -> Vec<&str> {
     nodes.chain(tickets.map(|ticket| &ticket.node)).map(String::as_str).collect()
 }
 
-fn report(draft: &mut Draft<'_>, kind: &str, metadata: &Metadata, progress: &Progress, about: String, reason: Reason) {
-    Job { kind, tool: "Longhorn", metadata, progress, field: "status.state", about, reason }.report(draft);
+const fn job<'a>(kind: &'a str, metadata: &'a Metadata, progress: &'a Progress, reason: Reason) -> Job<'a> {
+    let (tool, field) = ("Longhorn", "status.state");
+    Job { kind, tool, metadata, progress, field, about: String::new(), reason, last_success: None }
 }
 
 impl Placement<'_> {
@@ -141,13 +148,18 @@ fn check_tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &P
             // A standby volume always has this ticket, and gate `longhorn-volumes` reports an active restore. The
             // ticket still counts before a drain, because no eviction moves the engine off the node.
             let standby = places.volumes.get(attachment.volume.as_str()).is_some_and(|volume| volume.standby);
-            if standby && kind.ends_with("restore-controller") && input.strategy == Strategy::CordonOnly {
+            let permanent = standby && kind.ends_with("restore-controller");
+            if permanent && input.strategy == Strategy::CordonOnly {
                 continue;
             }
             let message = format!("Longhorn {work} volume {} on {}", attachment.volume, input.target);
             let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");
             add_block(draft, Reason::LonghornWorkOnTarget, message, None, evidence);
+            if permanent {
+                let needs = "the standby volume to be activated, deleted or attached to another node".to_owned();
+                draft.set_remediation(Remediation { needs, heals: SelfResolving::No, wait_ends: None });
+            }
         }
     }
 }

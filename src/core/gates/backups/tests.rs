@@ -7,7 +7,7 @@ use super::super::testing::longhorn::longhorn_attachment;
 use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
 use super::super::testing::{Case, World, ago};
 use super::GATE;
-use crate::api::{Moment, Reason, SourceId, Status, Strategy};
+use crate::api::{Moment, Reason, SelfResolving, SourceId, Status, Strategy};
 use crate::facts::FailureKind;
 
 fn object(api: &str, kind: &str, namespace: &str, name: &str, spec: &Value, status: &Value) -> Value {
@@ -397,6 +397,69 @@ const UNHEALTHY: &[Row] = &[
     ),
 ];
 
+/// Dates an object back by this many hours.
+fn aged(mut object: Value, hours: i64) -> Value {
+    let time = json!(ago(hours * 3_600));
+    object["metadata"]["creationTimestamp"] = time.clone();
+    for field in ["startTimestamp", "startedAt", "snapshotCreatedAt", "createdAt"] {
+        object["status"][field] = time.clone();
+    }
+    object
+}
+
+/// A running backup of a cluster on the target, and a completed backup of `other`. The ages are in hours.
+fn two_backups(world: &mut World, running: i64, completed: i64, other: &str) {
+    postgres(world, &["worker2"]);
+    let mut second = aged(cnpg("completed"), completed);
+    second["spec"]["cluster"]["name"] = json!(other);
+    *world.of(SourceId::CnpgBackups) = vec![aged(cnpg("running"), running), second];
+}
+
+fn old_mover(world: &mut World, phase: &str) {
+    mover(world, "k8upjob", "true", "worker2");
+    let pod = world.named(SourceId::TargetPods, "mover");
+    *pod = aged(pod.take(), 73);
+    pod["status"]["phase"] = json!(phase);
+}
+
+const WARN: Status = Status::Warn;
+const ABANDONED: Reason = Reason::BackupAbandoned;
+
+#[rustfmt::skip]
+const OLD: &[Row] = &[
+    ("cloudnative-pg#7905: overtaken", |w| two_backups(w, 13, 1, "pg"), start, WARN, ABANDONED, "a later backup has completed"),
+    ("overtaken, but recent", |w| two_backups(w, 12, 1, "pg"), start, BLOCK, Reason::BackupRunning, "in progress"),
+    ("the success is earlier", |w| two_backups(w, 30, 31, "pg"), start, BLOCK, Reason::BackupRunning, "in progress"),
+    ("the success is another cluster's", |w| two_backups(w, 30, 1, "other"), start, BLOCK, Reason::BackupRunning, "in progress"),
+    ("Velero at the limit", |w| w.of(SourceId::VeleroBackups).push(aged(velero("Backup", "InProgress"), 72)), start, BLOCK, Reason::BackupRunning, "in progress"),
+    ("Velero backup", |w| w.of(SourceId::VeleroBackups).push(aged(velero("Backup", "InProgress"), 73)), start, WARN, ABANDONED, "within 3d"),
+    ("Velero restore", |w| w.of(SourceId::VeleroRestores).push(aged(velero("Restore", "New"), 73)), start, WARN, ABANDONED, "within 3d"),
+    ("system backup", |w| w.of(SourceId::LonghornSystemBackups).push(aged(longhorn("SystemBackup", "Generating", ""), 73)), start, WARN, ABANDONED, "within 3d"),
+    ("system restore", |w| w.of(SourceId::LonghornSystemRestores).push(aged(longhorn("SystemRestore", "Pending", ""), 73)), start, WARN, ABANDONED, "within 3d"),
+    ("Longhorn, overtaken", |w| w.of(SourceId::LonghornBackups).extend([aged(longhorn("Backup", "Pending", "pvc-b"), 13), longhorn("Backup", "Completed", "pvc-b")]), handover, WARN, ABANDONED, "a later backup"),
+    ("the engine still works on it", |w| { w.of(SourceId::LonghornBackups).push(aged(longhorn("Backup", "InProgress", "pvc-b"), 73)); engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress"}}); }, start, BLOCK, Reason::BackupRunning, "is creating backup"),
+    ("a new backup of an old snapshot", |w| { let mut backup = longhorn("Backup", "InProgress", "pvc-b"); backup["status"]["snapshotCreatedAt"] = json!(ago(900_000)); w.of(SourceId::LonghornBackups).push(backup); }, start, BLOCK, Reason::BackupRunning, "in progress"),
+    ("a mover that never started", |w| old_mover(w, "Pending"), start, WARN, ABANDONED, "still Pending"),
+    ("a mover that still runs", |w| old_mover(w, "Running"), start, BLOCK, Reason::BackupPodOnTarget, "is moving data"),
+];
+
+#[test]
+fn standby_volume_does_not_resolve_by_itself() {
+    for (standby, expected) in [(true, SelfResolving::No), (false, SelfResolving::Yes)] {
+        let mut world = world(|w| {
+            w.of(SourceId::LonghornAttachments).push(longhorn_attachment(
+                "pvc-c",
+                "volume-restore-controller",
+                "worker2",
+            ));
+        });
+        let volume = world.named(SourceId::LonghornVolumes, "pvc-c");
+        volume["spec"]["Standby"] = json!(standby);
+        volume["status"]["isStandby"] = json!(standby);
+        assert_eq!(world.case().evaluate(&GATE).outlook.map(|remediation| remediation.heals), Some(expected));
+    }
+}
+
 fn world(mutate: fn(&mut World)) -> World {
     let mut world = World::healthy().with_longhorn();
     mutate(&mut world);
@@ -405,9 +468,9 @@ fn world(mutate: fn(&mut World)) -> World {
 
 #[test]
 fn blocks_on_operations_that_involve_the_target() {
-    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY).chain(OLD));
     for reason in GATE.reasons {
-        assert!(UNHEALTHY.iter().any(|row| row.4 == *reason), "{reason}");
+        assert!(UNHEALTHY.iter().chain(OLD).any(|row| row.4 == *reason), "{reason}");
     }
 }
 
