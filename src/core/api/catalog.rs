@@ -319,6 +319,8 @@ macro_rules! reason_table {
         DatabasePrimaryOnTarget: Perhaps, "a switchover to another node";
         /// A PostgreSQL cluster is unavailable while the node is down.
         DatabaseGoesDown: No, "an instance on another node";
+        /// The CloudNativePG operator has no Ready pod, and the target has a PostgreSQL instance.
+        DatabaseOperatorNotReady: Perhaps, "a Ready pod of the CloudNativePG operator";
 
         // network-agent
         /// A node's network agent is not Ready, or missing.

@@ -63,6 +63,8 @@ macro_rules! source_table {
         CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
         /// CloudNativePG pods on all nodes. Read only if a CloudNativePG cluster exists.
         CnpgPods = "cnpg-pods", cnpg_pods: Pod, CNPG, Dependent, Required;
+        /// The ReplicaSets of the CloudNativePG operator. Read only if a CloudNativePG cluster exists.
+        CnpgOperators = "cnpg-operators", cnpg_operators: ReplicaSet, CNPG_OPERATORS, FollowUp, Required;
         /// PersistentVolumes. Read only if a pod on the target has a claim, or a CSI plugin lacks pods.
         PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;
         /// ValidatingWebhookConfigurations.

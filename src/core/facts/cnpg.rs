@@ -9,7 +9,6 @@ use crate::api::SourceId;
 
 /// A PostgreSQL cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "they mirror independent API fields")]
 pub struct Cluster {
     /// Name, namespace, deletion.
     pub metadata: Metadata,
@@ -18,9 +17,6 @@ pub struct Cluster {
     /// Whether a PodDisruptionBudget protects the primary. This needs `spec.enablePDB` (1.23, default true) and, for a
     /// single instance, no `spec.nodeMaintenanceWindow.inProgress`.
     pub budget: bool,
-    /// Whether it replicates another cluster: `spec.replica.enabled` is set, or `spec.replica.primary` differs from
-    /// `spec.replica.self` (by default the cluster's name).
-    pub replica_cluster: bool,
     /// Annotation `cnpg.io/fencedInstances` names an instance, or `*`.
     pub fenced: bool,
     /// Annotation `cnpg.io/hibernation` is `on`.
@@ -74,7 +70,6 @@ impl Source for Cluster {
         Ok(Self {
             instances,
             budget: spec.optional_bool("enablePDB")?.unwrap_or(true) && !(window && instances == 1),
-            replica_cluster: replica_cluster(&spec, &metadata.name)?,
             fenced: annotations
                 .get("cnpg.io/fencedInstances")
                 .is_some_and(|list| !matches!(list.trim(), "" | "[]" | "null")),
@@ -87,12 +82,4 @@ impl Source for Cluster {
             metadata,
         })
     }
-}
-
-fn replica_cluster(spec: &Fields<'_>, name: &str) -> Result<bool, Malformed> {
-    let Some(replica) = spec.optional_object("replica")? else { return Ok(false) };
-    let enabled = replica.optional_bool("enabled")?;
-    let primary = replica.optional_str("primary")?.unwrap_or_default();
-    let own = replica.optional_str("self")?.unwrap_or(name);
-    Ok(enabled.unwrap_or(!primary.is_empty() && primary != own))
 }

@@ -19,6 +19,11 @@ pub struct ReplicaSet {
     pub failure: Option<String>,
 }
 
+impl ReplicaSet {
+    /// The source for the CloudNativePG operator. [`crate::gates::follow_up`] narrows it.
+    pub const CNPG_OPERATORS: SourceSpec = SourceSpec { id: SourceId::CnpgOperators, ..<Self as Source>::SPEC };
+}
+
 impl Source for ReplicaSet {
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::ReplicaSets,

@@ -3,7 +3,7 @@
 //! Checks, for each CloudNativePG cluster:
 //! - start: all instances are ready, the cluster is Ready, and there is no switchover or fencing. A primary on the
 //!   target needs a Ready instance on another Ready, schedulable node. A cluster without an instance on the target only
-//!   warns.
+//!   warns. An instance on the target needs a running operator.
 //! - handover: there is no switchover, no primary is on the target, and at most one instance is not ready. With
 //!   strategy cordon-only, or for a single instance without a budget, only the switchover is checked.
 //! - settle: all instances are ready and there is no switchover. A problem that is no worse than at the start only
@@ -13,7 +13,7 @@
 //! and settle, and one must be Ready on another node at handover after a drain.
 //!
 //! Why: the primary's budget always allows 0 disruptions. The cordon triggers a switchover, which frees the pod but
-//! needs a Ready instance on another node. Without one, the drain hangs (cloudnative-pg#2570, #7416, #8882, #10103).
+//! needs a Ready instance on another node. Without one, the drain hangs (cloudnative-pg#2570, #8882, #10103).
 //!
 //! Source of truth: `postgresql.cnpg.io/v1` Clusters, their pods (label `cnpg.io/cluster`) and core Nodes. The API does
 //! not show whether a replica's WAL receiver is active. Gate `workloads` covers node-bound volumes, and gate `backups`
@@ -27,6 +27,7 @@
 
 mod cluster;
 mod labeled;
+mod operator;
 #[cfg(test)]
 mod tests;
 
@@ -41,26 +42,37 @@ use cluster::ClusterCheck;
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Databases,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::CnpgClusters, SourceId::CnpgPods, SourceId::DatabasePods],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::CnpgClusters,
+        SourceId::CnpgPods,
+        SourceId::CnpgOperators,
+        SourceId::DatabasePods,
+    ],
     reasons: &[
         Reason::DatabasePrimaryCannotMove,
         Reason::DatabasePrimaryOnTarget,
         Reason::DatabaseIncomplete,
         Reason::DatabaseInTransition,
         Reason::DatabaseGoesDown,
+        Reason::DatabaseOperatorNotReady,
     ],
     default_policy: Policy::Require,
     doc: "CloudNativePG clusters and label-selected databases are healthy; a primary on the node can switch over",
     check,
-    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), unused_at, ..Options::DEFAULT },
 };
+
+fn unused_at(moment: Moment) -> &'static [SourceId] {
+    if moment == Moment::Start { &[] } else { &[SourceId::CnpgOperators] }
+}
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut apart = BTreeSet::new();
     for source in GATE.reads {
         let pods = match source {
-            SourceId::Nodes | SourceId::CnpgClusters => continue,
+            SourceId::Nodes | SourceId::CnpgClusters | SourceId::CnpgOperators => continue,
             SourceId::CnpgPods => &input.facts.cnpg_pods,
             SourceId::DatabasePods => &input.facts.database_pods,
             // An unrecognized source could tie a database to any node.
@@ -95,11 +107,14 @@ fn check(input: &GateInput<'_>) -> Finding {
         let by_namespace = AffectedIndex::new(pods.items, |pod| {
             Affects::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });
-        for cluster in &clusters {
-            if cluster.metadata.deletion_timestamp.is_none() {
-                ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster)
-                    .check(&mut draft);
-            }
+        let mut needs_operator = false;
+        for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
+            let one = ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster);
+            one.check(&mut draft);
+            needs_operator |= one.has_instance_on_target();
+        }
+        if needs_operator && input.moment == Moment::Start {
+            operator::check(&mut draft, input);
         }
     }
     let all = crate::text::count(clusters.len(), "PostgreSQL cluster");

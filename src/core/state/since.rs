@@ -49,6 +49,7 @@ const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::DatabasePrimaryCannotMove,
     Reason::DatabasePrimaryOnTarget,
     Reason::DatabaseGoesDown,
+    Reason::DatabaseOperatorNotReady,
     Reason::NetworkAgentJustReady,
     Reason::NetworkAgentPinnedToTarget,
     Reason::RestoreRunning,

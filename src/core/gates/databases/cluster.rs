@@ -6,6 +6,9 @@ use crate::facts::{Pod, TriState};
 use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
 
+/// The expected value in the evidence for a primary without a switchover candidate.
+const CANDIDATE: &str = "a Ready instance on another node";
+
 /// A cluster with its instances and their nodes.
 pub(super) struct ClusterCheck<'a> {
     input: &'a GateInput<'a>,
@@ -64,7 +67,7 @@ impl<'a> ClusterCheck<'a> {
     }
 
     fn check_start(&self, draft: &mut Draft<'_>) {
-        let here = self.creating_on_target || self.instances.iter().any(|pod| self.may_be_on_target(pod));
+        let here = self.creating_on_target || self.has_instance_on_target();
         let status = if here { Status::Block } else { Status::Warn };
         self.check_transition(draft, status);
         self.check_instances(draft, self.cluster.instances, status);
@@ -89,7 +92,21 @@ impl<'a> ClusterCheck<'a> {
             let evidence = Evidence::new(&self.object, "status.currentPrimary", &pod.metadata.name, "on another node");
             draft.block(Reason::DatabasePrimaryOnTarget, message, evidence);
         }
-        self.check_instances(draft, self.cluster.instances - 1, Status::Block);
+        if !self.outage_was_accepted() {
+            self.check_instances(draft, self.cluster.instances - 1, Status::Block);
+        }
+    }
+
+    /// Whether the run started although this cluster goes down with the target.
+    fn outage_was_accepted(&self) -> bool {
+        let baseline = self.input.run.iter().flat_map(|run| &run.baseline);
+        let mut evidence = baseline.filter(|finding| finding.gate == GateId::Databases).flat_map(|one| &one.evidence);
+        evidence.any(|one| one.object == self.object && one.wanted == CANDIDATE)
+    }
+
+    /// Whether an instance may be on the target.
+    pub(super) fn has_instance_on_target(&self) -> bool {
+        self.instances.iter().any(|pod| self.may_be_on_target(pod))
     }
 
     /// Reports a switchover, fencing or hibernation in progress.
@@ -162,21 +179,20 @@ impl<'a> ClusterCheck<'a> {
         })
     }
 
+    /// The operator also switches over the designated primary of a replica cluster (cloudnative-pg#8108).
     fn check_primary_can_move(&self, draft: &mut Draft<'_>) {
         let (cluster, name, target) = (self.cluster, self.name(), &self.input.target);
         let candidate = self.instances.iter().any(|pod| self.may_take_over(pod));
         let why = if cluster.instances == 1 {
             "it has one instance".to_owned()
-        } else if cluster.replica_cluster {
-            "it is a replica cluster, whose designated primary is not switched over".to_owned()
         } else if candidate {
             return;
         } else {
             "no other instance is Ready on another Ready, schedulable node".to_owned()
         };
         let primary = &cluster.current_primary;
-        let wanted = "a Ready instance on another node";
-        let evidence = Evidence::new(&self.object, "status.currentPrimary", format!("{primary} on {target}"), wanted);
+        let evidence =
+            Evidence::new(&self.object, "status.currentPrimary", format!("{primary} on {target}"), CANDIDATE);
         if !cluster.budget || self.input.strategy == Strategy::CordonOnly {
             let message = format!("PostgreSQL cluster {name} is unavailable while {target} is down: {why}");
             draft.warn(Reason::DatabaseGoesDown, message, evidence);

@@ -207,9 +207,9 @@ const HEALTHY: &[Row] = &[
         "can tolerate losing",
     ),
     (
-        "distributed topology, this one is the primary",
+        "cloudnative-pg#8108: a replica cluster is switched over too",
         three,
-        |w| pg(w)["spec"]["replica"] = json!({"primary": "pg", "source": "other"}),
+        |w| pg(w)["spec"]["replica"] = json!({"enabled": true, "source": "other"}),
         start,
         Status::Pass,
         Reason::Passed,
@@ -275,24 +275,6 @@ const UNHEALTHY: &[Row] = &[
         Status::Block,
         Reason::DatabasePrimaryCannotMove,
         "no other instance",
-    ),
-    (
-        "the designated primary of a replica cluster",
-        three,
-        |w| pg(w)["spec"]["replica"] = json!({"enabled": true, "source": "other"}),
-        start,
-        Status::Block,
-        Reason::DatabasePrimaryCannotMove,
-        "it is a replica cluster, whose designated primary is not switched over",
-    ),
-    (
-        "a replica cluster of the distributed form",
-        three,
-        |w| pg(w)["spec"]["replica"] = json!({"primary": "other", "source": "other"}),
-        start,
-        Status::Block,
-        Reason::DatabasePrimaryCannotMove,
-        "it is a replica cluster",
     ),
     (
         "one instance with its budget",
@@ -476,6 +458,33 @@ const UNHEALTHY: &[Row] = &[
     ),
 ];
 
+/// The operator's previous and current ReplicaSets, and an unrelated one.
+fn operator(world: &mut World, replicas: i64, ready: i64) {
+    let set = |name: &str, replicas: i64, ready: i64| {
+        json!({
+            "metadata": {"name": format!("{name}-{replicas}"), "namespace": "cnpg", "labels": {"app.kubernetes.io/name": name},
+                "ownerReferences": [{"kind": "Deployment", "name": "manager", "controller": true}]},
+            "spec": {"replicas": replicas}, "status": {"readyReplicas": ready},
+        })
+    };
+    let sets = [set("cloudnative-pg", 0, 0), set("cloudnative-pg", replicas, ready), set("web", 2, 2)];
+    world.of(SourceId::CnpgOperators).extend(sets);
+}
+
+#[test]
+#[rustfmt::skip]
+fn instance_on_the_target_needs_the_operator() {
+    const DOWN: Reason = Reason::DatabaseOperatorNotReady;
+    const ROWS: &[Row] = &[
+        ("running", three, |w| operator(w, 2, 1), start, Status::Pass, Reason::Passed, "can tolerate"),
+        ("crashing", three, |w| operator(w, 1, 0), start, Status::Block, DOWN, "(Deployment cnpg/manager) has no Ready pod"),
+        ("scaled to zero", || spread(&["worker1", "worker2"]), |w| operator(w, 0, 0), start, Status::Block, DOWN, "no Ready pod"),
+        ("no drain", three, |w| operator(w, 1, 0), cordon_only, Status::Warn, DOWN, "no Ready pod"),
+        ("nothing on the target", || spread(&["worker1", "worker3"]), |w| operator(w, 1, 0), start, Status::Pass, Reason::Passed, "can tolerate"),
+    ];
+    TABLE.check(ROWS);
+}
+
 #[test]
 fn checks_depend_on_the_moment() {
     TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
@@ -483,12 +492,6 @@ fn checks_depend_on_the_moment() {
 
 /// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
 const ALLOWED: &[(&str, &str)] = &[
-    ("spec.replica deleted", "without this section it is not a replica cluster"),
-    ("spec.replica nulled", "without this section it is not a replica cluster"),
-    ("spec.replica.enabled deleted", "unset defers to the distributed topology fields, which are absent"),
-    ("spec.replica.enabled nulled", "unset defers to the distributed topology fields, which are absent"),
-    ("spec.replica.primary deleted", "unset means that it is not a replica cluster"),
-    ("spec.replica.primary nulled", "unset means that it is not a replica cluster"),
     ("spec.unschedulable deleted", "the API leaves false out"),
     ("spec.unschedulable nulled", "the API leaves false out"),
     ("metadata.annotations deleted", "the annotated state has ended"),

@@ -53,6 +53,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
                 })
                 .collect()
         }
+        SourceId::CnpgOperators if facts.cnpg_clusters.good().next().is_some() => {
+            BTreeSet::from([(String::new(), "app.kubernetes.io/name=cloudnative-pg".to_owned())])
+        }
         SourceId::DatabasePods => {
             settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect()
         }
