@@ -161,6 +161,8 @@ pub struct RunContext {
     pub addresses_before: Vec<String>,
     /// Whether the node was already cordoned when a manual run started.
     pub was_unschedulable: bool,
+    /// When the run was committed, once it is.
+    pub committed_at: Option<Timestamp>,
     /// When the node came back, once it has.
     pub returned_at: Option<Timestamp>,
     /// Whether the leader's pod is on the target and no other replica can take over. `None` if this was not checked.

@@ -302,6 +302,15 @@ mod tests {
     fn verify(case: &mut Case) {
         at(case, Moment::Verify);
     }
+    /// Verifies a run that was committed 200 seconds ago.
+    fn committed(case: &mut Case) {
+        verify(case);
+        case.run.as_mut().expect("a run").committed_at = ago(200).parse().ok();
+    }
+    fn voter_since(world: &mut World, seconds: i64) {
+        voter(world, "worker2")["lastTransitionTime"] = json!(ago(seconds));
+        voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(100));
+    }
     fn settle(case: &mut Case) {
         at(case, Moment::Settle);
     }
@@ -379,6 +388,8 @@ mod tests {
         ("verify: confirmed since the return", same, verify, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
         ("verify: the heartbeat is from before", |world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)), verify, BLOCK, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this can \
              take up to 6m)"),
+        ("verify: it rejoined before the node was Ready", |world| voter_since(world, 100), committed, PASS, Reason::Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+        ("verify: it has been a voter since before the commit", |world| voter_since(world, 200), committed, BLOCK, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this can take up to 6m)"),
         ("verify: it is a learner", |world| learner(world, "worker2"), verify, BLOCK, VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
         ("verify: the return is not known", same, |case| { verify(case); case.run.as_mut().expect("a run").returned_at = None; }, UNKNOWN, STALE, "cannot check the EtcdIsVoter heartbeat of worker2: the time of its return is unknown"),
         ("verify: its server is not ready", same, |case| { verify(case); set_readiness(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),

@@ -239,6 +239,7 @@ impl<'a> Run<'a> {
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
             addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),
             was_unschedulable: self.was_unschedulable(),
+            committed_at: self.status.committed_at.as_ref().and_then(Time::instant),
             returned_at: self.status.returned_at.as_ref().and_then(Time::instant),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),
             static_pods: self.status.node.as_ref().map(|node| node.static_pods.clone()).unwrap_or_default(),

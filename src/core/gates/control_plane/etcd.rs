@@ -252,7 +252,11 @@ fn verify(
         );
         return String::new();
     };
-    if heartbeat > returned {
+    // k3s writes a change at once and the next heartbeat 5 minutes later (`setEtcdStatusCondition`). The member can
+    // rejoin before its node is Ready.
+    let changed = target.node.condition(CONDITION).and_then(|voter| voter.last_transition);
+    let rejoined = input.run.and_then(|run| run.committed_at).is_some_and(|committed| changed > Some(committed));
+    if heartbeat > returned || rejoined {
         return format!("etcd member {name} is a voter again");
     }
     draft.add(
