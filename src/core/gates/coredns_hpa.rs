@@ -12,7 +12,7 @@ use super::support::dns;
 use super::support::listing::{Listing, read_built_in};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
-use crate::facts::{Deployment, HorizontalPodAutoscaler, Lease, Node, TriState};
+use crate::facts::{Deployment, Distribution, HorizontalPodAutoscaler, Lease, Node, TriState};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsHpa,
@@ -204,8 +204,9 @@ fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bo
     let servers: Vec<&Node> =
         nodes.items.into_iter().filter(|node| node.is_control_plane() || node.is_etcd()).collect();
     let [server] = servers.as_slice() else { return false };
-    !server.is_etcd()
-        && server.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|kind| kind == "k3s")
+    // Only the optional cloud controller of k3s sets this label.
+    let labeled = server.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|kind| kind == "k3s");
+    !server.is_etcd() && (server.distribution == Distribution::K3s || labeled)
 }
 
 /// On any other cluster without this Lease, such as some managed control planes, the result is unknown. Users can relax
@@ -305,6 +306,14 @@ mod tests {
         &mut hpa(world)["status"]["conditions"][1]
     }
 
+    fn lone_server(world: &mut World, version: &str) {
+        world.of(SourceId::Leases).pop();
+        world.of(SourceId::Nodes).truncate(1);
+        let server = world.named(SourceId::Nodes, "worker1");
+        server["metadata"]["labels"] = json!({"node-role.kubernetes.io/control-plane": "true"});
+        server["status"]["nodeInfo"]["kubeletVersion"] = json!(version);
+    }
+
     fn no_hpa(world: &mut World) {
         world.of(SourceId::HorizontalPodAutoscalers).clear();
     }
@@ -365,6 +374,8 @@ mod tests {
         ("a long Lease is given twice its duration", |world| { *lease(world) = controller_manager_lease(110); lease(world)["spec"]["leaseDurationSeconds"] = json!(60); }, start, PASS, Reason::Passed, SCALES),
         ("no Lease: a managed control plane, or one without election", |world| drop(world.of(SourceId::Leases).pop()), start, UNKNOWN, Reason::HPAStale, "Lease kube-system/kube-controller-manager does not exist, so maint cannot verify that autoscalers \
              are being updated"),
+        ("no Lease: one k3s server with another cloud controller", |world| lone_server(world, "v1.33.4+k3s1"), start, PASS, Reason::Passed, SCALES),
+        ("no Lease: one server of another distribution", |world| lone_server(world, "v1.33.4"), start, UNKNOWN, Reason::HPAStale, "Lease kube-system/kube-controller-manager does not exist, so maint cannot verify that autoscalers are being updated"),
         ("two autoscalers on one Deployment", |world| { let mut second = dns_autoscaler(); second["metadata"]["name"] = json!("dns-two"); world.of(SourceId::HorizontalPodAutoscalers).push(second); }, start, Status::Warn, Reason::HPAConflict, "2 autoscalers set the replicas of Deployment kube-system/coredns: HorizontalPodAutoscaler kube-system/coredns, HorizontalPodAutoscaler kube-system/dns-two"),
         ("beside a proportional autoscaler (RKE2)", |world| proportional(world, "kube-dns-autoscaler", "rancher/hardened-cluster-autoscaler:v1.9.0", 1), start, Status::Warn, Reason::HPAConflict, "2 autoscalers set the replicas of Deployment kube-system/coredns: HorizontalPodAutoscaler kube-system/coredns, Deployment kube-system/kube-dns-autoscaler"),
         ("another Deployment's autoscaler is ignored", |world| hpa(world)["spec"]["scaleTargetRef"]["name"] = json!("metrics-server"), start, Status::Warn, Reason::CoreDNSFloorMissing, "Deployment kube-system/coredns (replicas: 2) has no autoscaler or PodDisruptionBudget to maintain \

@@ -5,8 +5,7 @@
 //!
 //! When unknown: a list could not be read, or the node of an endpoint that decides the result is unknown.
 
-use super::support::dns::{self, Dns, Shortage};
-use super::support::nodes;
+use super::support::dns::{self, Dns, Shortage, placement};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::Deployment;
@@ -30,6 +29,9 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
+    if let Some(finding) = dns::single_node_handover(GateId::CorednsReplicas, input) {
+        return finding;
+    }
     let mut draft = Draft::new(GateId::CorednsReplicas, input);
     let dns = dns::read(&mut draft, input);
     if input.moment != Moment::Handover {
@@ -58,15 +60,19 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
 /// The required number of endpoints, and whether those on the target are excluded.
 ///
 /// After the cordon, the evicted pod may be unschedulable: k3s enforces its spread constraint, and an autoscaler that
-/// counts schedulable nodes scales down. The requirement therefore drops to one unless two other nodes are schedulable.
-/// Any uncordoned node counts, because gate `nodes-ready` blocks on one that is not Ready.
+/// counts schedulable nodes scales down. The requirement therefore drops to one unless two other nodes accept the pods.
+/// The scheduler's own refusal covers the remaining causes, such as a zone constraint or a full node.
 fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
     let full = usize::try_from(input.settings.coredns.min_replicas).unwrap_or(usize::MAX);
     if input.moment != Moment::Handover {
         return (full, false);
     }
-    let schedulable = nodes::others(input, &dns.nodes.items).into_iter().filter(|node| !node.is_cordoned()).count();
-    let reachable = if input.strategy == Strategy::Drain && schedulable >= 2 { 2 } else { 1 };
+    // Unreadable pods only make the requirement stricter.
+    let pods = placement::live_pods(&mut Draft::new(GateId::CorednsReplicas, input), input).unwrap_or_default();
+    let placed = pods.iter().filter(|pod| pod.node_name.as_deref().is_some_and(|node| node != input.target)).count();
+    let refused = placed < 2 && pods.iter().any(|pod| pod.unschedulable().is_some());
+    let has_room = !refused && placement::hosts(input, dns, &pods).len() >= 2;
+    let reachable = if input.strategy == Strategy::Drain && has_room { 2 } else { 1 };
     (full.min(reachable), true)
 }
 
@@ -138,6 +144,13 @@ mod tests {
 
     fn second_terminates(world: &mut World) {
         slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": true, "terminating": true});
+    }
+
+    fn tainted(world: &mut World, tolerations: &Value) {
+        only_one(world);
+        world.of(SourceId::DnsPods).truncate(1);
+        world.named(SourceId::DnsPods, "coredns-a")["spec"]["tolerations"] = tolerations.clone();
+        world.named(SourceId::Nodes, "worker3")["spec"]["taints"] = json!([{"key": "gpu", "effect": "NoSchedule"}]);
     }
 
     fn without_service(world: &mut World) {
@@ -252,6 +265,8 @@ mod tests {
                  on worker1, coredns-b on worker2"),
             ("k8s-snap#2811: one other is cordoned, so one endpoint will do", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
                  on worker1"),
+            ("the third node has a taint", |world| tainted(world, &json!([])), handover, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a on worker1"),
+            ("the pods tolerate that taint", |world| tainted(world, &json!([{"key": "gpu", "operator": "Exists"}])), handover, BLOCK, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
             ("nothing remains", |world| { slice(world)["endpoints"] = json!([dns_endpoint("coredns-a", "worker2")]); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, BLOCK, FEW, "0 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns (minimum 1): \
                  coredns-a on worker2"),
             ("an ignored node takes none", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["metadata"]["labels"] = json!({}); }, |case| { handover(case); case.settings.limits.ignore_nodes = vec!["worker3".to_owned()]; }, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \

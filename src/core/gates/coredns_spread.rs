@@ -7,10 +7,10 @@
 
 use std::collections::BTreeSet;
 
-use super::support::dns::{self, Dns, Shortage};
+use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::flight;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Remediation, SelfResolving, SourceId, Strategy};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsSpread,
@@ -31,6 +31,9 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
+    if let Some(finding) = dns::single_node_handover(GateId::CorednsSpread, input) {
+        return finding;
+    }
     let mut draft = Draft::new(GateId::CorednsSpread, input);
     let dns = dns::read(&mut draft, input);
     // At settle, no node is about to go down.
@@ -69,12 +72,16 @@ fn check_distinct_nodes(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<
         let lack =
             Shortage { reason: Reason::CoreDNSReplicasColocated, field: "Ready nodes with an endpoint", message };
         dns.report_shortage(draft, nodes, wanted, lack);
+        if wanted > 1 && placement::is_single_node(input) {
+            let needs = "a second node, or `min_nodes = 1` under [coredns]".to_owned();
+            draft.set_remediation(Remediation { needs, heals: SelfResolving::No, wait_ends: None });
+        }
     }
 }
 
 /// Requires an endpoint on a node that stays up. With `min_nodes` at most 1, the user has accepted that DNS moves
-/// during a drain, so the gate only warns at start.
-fn check_remaining_endpoint(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
+/// during a drain, so the gate only warns at start, provided that another node accepts the pod.
+fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
     let leaving = |node: &str| node == input.target || away.contains(node);
     let staying = dns.serving_nodes().filter(|node| !leaving(node)).count();
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX).min(1);
@@ -83,12 +90,16 @@ fn check_remaining_endpoint(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
     }
     let message = format!("no ready DNS endpoint remains while {} is down", input.target);
     let field = "ready endpoints on nodes that stay";
-    let moves = input.moment == Moment::Start
-        && input.strategy == Strategy::Drain
-        && input.settings.coredns.min_nodes <= 1
-        && dns.serving_nodes().any(|node| node == input.target);
-    if moves {
-        let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
+    let is_served_here = input.moment == Moment::Start && dns.serving_nodes().any(|node| node == input.target);
+    let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
+    if is_served_here && placement::is_outage_accepted(input) {
+        draft.warn(Reason::CoreDNSOnlyOnTarget, format!("{message}, because it is the only node"), evidence);
+    } else if is_served_here && input.strategy == Strategy::Drain && input.settings.coredns.min_nodes <= 1 {
+        let Some(pods) = placement::live_pods(draft, input) else { return };
+        if placement::hosts(input, dns, &pods).iter().all(|node| leaving(&node.metadata.name)) {
+            let message = format!("{message}, and no other node accepts the DNS pods: {}", dns.describe());
+            return draft.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
+        }
         let message = format!("{message}, so DNS fails until its pod has moved: {}", dns.describe());
         draft.warn(Reason::CoreDNSOnlyOnTarget, message, evidence);
     } else {
@@ -183,6 +194,24 @@ mod tests {
         ("Maintenances stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.maintenances { *at = now() - jiff::SignedDuration::from_secs(31) }, UNKNOWN, Reason::ObservationStale, "data for maintenances is stale: 31s old (limit 30s)"),
         ("a malformed Maintenance", |world| world.of(SourceId::Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {}})), start, UNKNOWN, Reason::ObservationMalformed, "Maintenance a: spec.nodeName is missing"),
     ];
+
+    fn single_node(world: &mut World) {
+        one_on_target(world);
+        *world.of(SourceId::Nodes) = vec![node("worker2")];
+    }
+
+    #[test]
+    #[rustfmt::skip]
+    fn dns_on_one_node() {
+        const ROWS: &[Row] = &[
+            ("a single node", single_node, start, BLOCK, COLOCATED, "(minimum 2)"),
+            ("a single node, accepted", single_node, |case| case.settings.coredns.min_nodes = 1, Status::Warn, ONLY, "it is the only node"),
+            ("a single node, drained", |world| { single_node(world); *endpoints(world) = json!([]); }, |case| { handover(case); case.settings.coredns.min_nodes = 1; }, Status::NotApplicable, Reason::Passed, "the only node"),
+            ("three nodes, drained", |world| *endpoints(world) = json!([]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints"),
+            ("the pod cannot move", |world| { one_on_target(world); world.named(SourceId::DnsPods, "coredns-a")["spec"]["nodeSelector"] = json!({"dns": "yes"}); }, |case| case.settings.coredns.min_nodes = 1, BLOCK, ONLY, "no other node accepts"),
+        ];
+        TABLE.check(ROWS);
+    }
 
     #[test]
     fn spread() {

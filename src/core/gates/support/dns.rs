@@ -4,6 +4,7 @@
 //! An endpoint counts if it is ready, not terminating, and on a Ready node with a fresh Lease. The Lease matters
 //! because an endpoint on a dead node stays ready for up to 50s.
 
+pub(crate) mod placement;
 pub(crate) mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,6 +100,16 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     let endpoints =
         group_by_pod(&found).into_iter().map(|same| endpoint(input, &same, two_families, &nodes, &leases)).collect();
     Some(Dns { backend, endpoints, complete, nodes })
+}
+
+/// The finding at the hand-over of a single-node cluster, whose drain has stopped DNS. Returns `None` in any other case.
+pub(crate) fn single_node_handover<'a>(gate: GateId, input: &'a GateInput<'a>) -> Option<Finding> {
+    (input.moment == Moment::Handover && placement::is_outage_accepted(input)).then(|| {
+        let mut draft = Draft::new(gate, input);
+        // Reports a stale list.
+        read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
+        draft.not_applicable(Reason::Passed, format!("{} is the only node, so DNS is down with it", input.target))
+    })
 }
 
 /// The sources that [`ready_dns_endpoints`] needs.
