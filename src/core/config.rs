@@ -8,6 +8,7 @@ mod canary;
 pub mod custom;
 mod drain;
 mod election;
+mod exemption;
 mod kured;
 mod matrix;
 mod monitor;
@@ -30,6 +31,7 @@ pub use alerts::Alerts;
 pub use canary::Canary;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
+pub use exemption::Exemption;
 pub use kured::{KuredSettings, SentinelPod};
 pub use matrix::MatrixSettings;
 pub use monitor::MonitorSettings;
@@ -98,6 +100,9 @@ pub struct Settings {
     pub notify: Notify,
     /// Gate policies that differ from the default.
     pub gates: BTreeMap<GateId, Policy>,
+    /// Objects whose problems only warn.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exemptions: Vec<Exemption>,
     /// Additional scopes, and overrides of built-in scopes.
     pub scopes: BTreeMap<String, ScopeSettings>,
 }
@@ -131,6 +136,7 @@ impl Default for Settings {
             election: Election::default(),
             notify: Notify::default(),
             gates: BTreeMap::new(),
+            exemptions: Vec::new(),
             scopes: BTreeMap::new(),
         }
     }

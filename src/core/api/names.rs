@@ -19,6 +19,8 @@ pub const ANNOTATION_PROVEN: &str = "maint.dev/proven";
 
 /// Pod annotation: "true" allows a drain to evict a pod that no controller would recreate.
 pub const ANNOTATION_EVICT: &str = "maint.dev/evict";
+/// Annotation of any object that gates check: the reason why its problems only warn.
+pub const ANNOTATION_EXEMPT: &str = "maint.dev/exempt";
 /// Canary pod annotation: the UID of the Maintenance and the attempt number, as `uid/2`.
 pub const ANNOTATION_CANARY: &str = "maint.dev/canary";
 /// Cluster API pod label: "skip" or "wait-completed".

@@ -248,6 +248,10 @@ pub(super) const RULES: &[Rule] = &[
         check: workloads::databases,
     },
     Rule {
+        help: "name the object as the finding does, such as `Volume longhorn-system/pvc-1`, and say why it is exempt",
+        check: workloads::exemptions,
+    },
+    Rule {
         help: "an empty selector would treat every pod as an identity provider",
         check: workloads::identity_providers,
     },
@@ -434,6 +438,8 @@ mod tests {
             ),
             ("databases = [{ namespace = 'a', pods = '', instances = 1 }]", Some("`databases[0].pods` is empty")),
             ("databases = [{ namespace = 'a', pods = 'b', instances = 0 }]", Some("`databases[0].instances` is 0")),
+            ("exemptions = [{ object = 'Pod a/b', reason = 'a test' }]", None),
+            ("exemptions = [{ object = 'Pod a/b', reason = ' ' }]", Some("`exemptions[0].reason` gives no reason")),
             ("workloads.identity_providers = ['']", Some("`workloads.identity_providers[0]` is empty")),
             ("gates.alerts = \"off\"", None),
             ("gates.alerts = \"warn\"", Some("`gates.alerts` is warn, but no alert source is configured")),

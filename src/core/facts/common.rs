@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Fields, Malformed};
+use crate::api::names::ANNOTATION_EXEMPT;
 use crate::selector::LabelSelector;
 
 /// The part of `metadata` that gates read.
@@ -72,13 +73,16 @@ pub struct MinimalMetadata {
     pub namespace: String,
     /// `metadata.deletionTimestamp`.
     pub deletion_timestamp: Option<Timestamp>,
+    /// Annotation `maint.dev/exempt`.
+    pub exemption: Option<Box<str>>,
 }
 
 impl MinimalMetadata {
     /// Reads `metadata` of a document, as strictly as [`Metadata::of`].
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let Metadata { name, namespace, deletion_timestamp, .. } = Metadata::of(root)?;
-        Ok(Self { name, namespace, deletion_timestamp })
+        let Metadata { name, namespace, deletion_timestamp, annotations, .. } = Metadata::of(root)?;
+        let exemption = annotations.get(ANNOTATION_EXEMPT).map(|reason| reason.as_str().into());
+        Ok(Self { name, namespace, deletion_timestamp, exemption })
     }
 
     /// `namespace/name`, or the name alone.

@@ -1,6 +1,6 @@
-//! Validation rules for `[workloads]` and `[[databases]]`.
+//! Validation rules for `[workloads]`, `[[databases]]` and `[[exemptions]]`.
 
-use super::super::Settings;
+use super::super::{Exemption, Settings};
 use super::{Violations, is_dns_label, path};
 
 pub(super) fn databases(s: &Settings) -> Violations {
@@ -22,4 +22,19 @@ pub(super) fn identity_providers(s: &Settings) -> Violations {
     empty
         .map(|(index, _)| (path(&["workloads", "identity_providers", &index.to_string()]), "is empty".to_owned()))
         .collect()
+}
+
+pub(super) fn exemptions(s: &Settings) -> Violations {
+    let mut violations = Violations::new();
+    for (index, exemption) in s.exemptions.iter().enumerate() {
+        let at = |key| path(&["exemptions", &index.to_string(), key]);
+        if Exemption::kind_of(&exemption.object).is_none() {
+            violations
+                .push((at("object"), format!("is not one object of these kinds: {}", Exemption::KINDS.join(", "))));
+        }
+        if !Exemption::is_reason(&exemption.reason) {
+            violations.push((at("reason"), "gives no reason".to_owned()));
+        }
+    }
+    violations
 }

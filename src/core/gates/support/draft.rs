@@ -1,5 +1,7 @@
 //! Builds a finding. A draft reads facts, records every failed read, collects problems and reports the worst one.
 
+mod exemptions;
+
 use jiff::Timestamp;
 
 use crate::api::{Evidence, Finding, GateId, Reason, Remediation, SelfResolving, SourceId, Status};
@@ -7,6 +9,7 @@ use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::gates::GateInput;
 use crate::matrix::time_allowance;
 use crate::mutant;
+use exemptions::Exemptions;
 
 /// The result of reading a source.
 #[derive(Debug)]
@@ -39,12 +42,14 @@ pub struct Draft<'a> {
     gate: GateId,
     problems: Vec<Problem>,
     observed_at: Option<Timestamp>,
+    exemptions: Exemptions<'a>,
 }
 
 impl<'a> Draft<'a> {
     /// Creates a draft without problems.
-    pub const fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
-        Self { input, gate, problems: Vec::new(), observed_at: None }
+    #[must_use]
+    pub fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
+        Self { input, gate, problems: Vec::new(), observed_at: None, exemptions: Exemptions::default() }
     }
 
     /// Reads a list and returns its valid items. Each malformed item adds an unknown.
@@ -133,7 +138,8 @@ impl<'a> Draft<'a> {
         self.add(Status::Warn, reason, message.into(), None, vec![evidence]);
     }
 
-    /// Adds a problem with any status, several pieces of evidence and an optional start time.
+    /// Adds a problem with any status, several pieces of evidence and an optional start time. A block that
+    /// concerns only exempt objects becomes a warning.
     pub fn add(
         &mut self,
         status: Status,
@@ -142,6 +148,8 @@ impl<'a> Draft<'a> {
         since: Option<Timestamp>,
         evidence: Vec<Evidence>,
     ) {
+        let is_exempt = status == Status::Block && self.exemptions.cover(self.input, self.gate, reason, &evidence);
+        let status = if is_exempt { Status::Warn } else { status };
         self.problems.push(Problem { status, reason, message, since, evidence, remediation: None });
     }
 
@@ -183,7 +191,7 @@ impl<'a> Draft<'a> {
             Some((worst, rest)) => (
                 worst.status,
                 worst.reason,
-                format!("{}{}", worst.message, others_suffix(worst.reason, rest)),
+                format!("{}{}{}", worst.message, others_suffix(worst.reason, rest), self.exemptions.suffix()),
                 worst.since,
             ),
         };
