@@ -3,6 +3,8 @@
 //! The tests detect which sources a gate reads by making one observation slightly older than the others. If the finding
 //! carries that timestamp, the gate has read the source.
 
+mod handover;
+
 use jiff::SignedDuration;
 use proptest::prelude::*;
 
