@@ -34,7 +34,6 @@ impl Exemption {
     ];
 
     /// The kind of an object that can be exempt.
-    #[must_use]
     pub fn kind_of(object: &str) -> Option<&'static str> {
         let (kind, name) = object.split_once(' ')?;
         let is_name = !name.is_empty() && !name.contains([' ', '*']);
@@ -42,7 +41,6 @@ impl Exemption {
     }
 
     /// Whether a text gives a reason. A boolean does not.
-    #[must_use]
     pub fn is_reason(text: &str) -> bool {
         !["", "true", "false", "yes", "no"].contains(&text.trim().to_lowercase().as_str())
     }

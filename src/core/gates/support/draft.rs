@@ -47,7 +47,6 @@ pub struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// Creates a draft without problems.
-    #[must_use]
     pub fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
         Self { input, gate, problems: Vec::new(), observed_at: None, exemptions: Exemptions::default() }
     }
