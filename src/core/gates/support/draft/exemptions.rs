@@ -20,6 +20,7 @@ const PROTECTED_REASONS: &[Reason] = &[
     Reason::PodsRemaining,
     Reason::LonghornDrainRefused,
     Reason::LonghornManuallyAttached,
+    Reason::LonghornEngineStays,
     Reason::DatabasePrimaryCannotMove,
     Reason::DatabasePrimaryOnTarget,
     Reason::DatabaseOperatorNotReady,
