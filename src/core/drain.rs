@@ -13,6 +13,7 @@ mod eviction;
 mod history;
 mod next;
 mod operator;
+mod pinning;
 mod plan;
 mod rules;
 mod triggers;

@@ -272,6 +272,14 @@ macro_rules! reason_table {
         DisruptionBudgetPermanent: No, "more replicas, or a PodDisruptionBudget that allows one eviction";
         /// A PodDisruptionBudget currently allows no eviction.
         DisruptionBudgetExhausted: Perhaps, "more Ready pods under the PodDisruptionBudget";
+        /// Several pods of a StatefulSet without a budget can run only on the target.
+        StatefulSetPinned: No, "the pods on different nodes, or a drain rule with force";
+        /// A pod on the target is still terminating long after its grace period.
+        PodStuckTerminating: No, "the pod to be gone";
+        /// Rook allows no OSD on the target to go down, because Ceph is degraded.
+        RookBlocksDrain: Perhaps, "all Ceph OSDs up and all placement groups clean";
+        /// An operator must move a pod before its budget allows the drain, but it cannot.
+        OperatorCannotMovePod: Perhaps, "a running operator, and a Ready standby for a database leader";
 
         // workloads
         /// No controller would recreate a running pod.

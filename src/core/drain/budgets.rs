@@ -1,12 +1,13 @@
 //! Evaluates PodDisruptionBudgets, for a single eviction and for the preview of a drain.
 
-use std::collections::BTreeMap;
+mod summary;
 
-use serde::Serialize;
-
-use super::operator::{self, Operator};
-use super::view::{DrainView, PodEntry};
+use super::operator::Operator;
+use super::view::PodEntry;
 use crate::facts::{PodDisruptionBudget, UnhealthyPolicy};
+
+pub(super) use summary::summaries;
+pub use summary::{BudgetSummary, BudgetVerdict};
 
 /// The API server refuses evictions if `status.disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
 const MAX_DISRUPTED_PODS: usize = 2000;
@@ -129,13 +130,19 @@ pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
             }
         }
     }
-    match refusal(budget, &name, entry.operator) {
+    match refusal(budget, &name, operator_of(budget, &[entry])) {
         Some(why) => EvictionCheck::Refused(why),
         None => EvictionCheck::UsesBudget,
     }
 }
 
-/// Returns why a budget allows no eviction. `operator` is the pods' operator, used if the budget does not identify one.
+/// Returns the operator that relaxes the budget. The pods identify it if the budget does not.
+fn operator_of(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> Option<Operator> {
+    let operator = Operator::of_budget(budget).or_else(|| entries.iter().find_map(|entry| entry.operator));
+    operator.filter(|one| one.relaxes(budget, entries.iter().map(|entry| entry.pod)))
+}
+
+/// Returns why a budget allows no eviction.
 fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>) -> Option<Refusal> {
     if !budget.is_observed() {
         return Some(match budget.sync_failure() {
@@ -155,181 +162,8 @@ fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>)
     }
     let (desired, healthy) = (budget.desired_healthy, budget.current_healthy);
     // A budget that merely lacks healthy pods waits for them, regardless of its operator.
-    let all = budget.expected_pods > 0 && desired >= budget.expected_pods;
-    let operator = Operator::of_budget(budget).or(operator).filter(|_| all);
+    let operator = operator.filter(|_| budget.requires_all());
     Some(Refusal::NoneAllowed { budget: name.to_owned(), desired, healthy, operator })
-}
-
-crate::api::names! {
-    /// How a budget affects a drain.
-    BudgetVerdict, "verdict", {
-        /// It allows no eviction until it or its workload is changed.
-        Permanent = "permanent",
-        /// It currently allows no eviction.
-        Now = "now",
-        /// It allows a limited number of evictions at a time.
-        Waves = "waves",
-        /// It does not affect the drain.
-        Free = "free",
-    }
-}
-
-/// How one budget affects the drain of a node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct BudgetSummary {
-    /// Namespace of the budget.
-    pub namespace: String,
-    /// Name of the budget.
-    pub name: String,
-    /// The budget's effect on the drain.
-    pub verdict: BudgetVerdict,
-    /// The operator that relaxes the budget automatically, if known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub operator: Option<Operator>,
-    /// The number of pods on the node whose eviction uses the budget.
-    pub pods: usize,
-    /// `status.disruptionsAllowed`
-    pub allowed: i64,
-    /// The number of eviction rounds needed, or `None` if the budget allows no eviction.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub rounds: Option<i64>,
-    /// An explanation of the verdict.
-    pub why: String,
-    /// The remedy, if one is needed.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub advice: String,
-}
-
-/// Summarizes every budget that covers a pod on the node, worst first.
-pub(super) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
-    let mut covered: BTreeMap<(&str, &str), (&PodDisruptionBudget, Vec<&PodEntry<'_>>)> = BTreeMap::new();
-    for entry in view.to_evict() {
-        for budget in &entry.budgets {
-            let key = (budget.metadata.namespace.as_str(), budget.metadata.name.as_str());
-            covered.entry(key).or_insert((budget, Vec::new())).1.push(entry);
-        }
-    }
-    let mut found: Vec<BudgetSummary> = covered.values().map(|(budget, entries)| summarize(budget, entries)).collect();
-    found.sort_by_key(|one| one.verdict);
-    found
-}
-
-/// Counts the pods whose eviction would use the budget, whether or not it currently allows one.
-fn count_budgeted(entries: &[&PodEntry<'_>]) -> usize {
-    entries
-        .iter()
-        .filter(|entry| !matches!(check_eviction(entry), EvictionCheck::Unrestricted | EvictionCheck::Unhealthy))
-        .count()
-}
-
-fn summarize(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> BudgetSummary {
-    let pods = count_budgeted(entries);
-    let operator = Operator::of_budget(budget).or_else(|| entries.iter().find_map(|entry| entry.operator));
-    let allowed = budget.disruptions_allowed;
-    let (verdict, why, advice) = if pods == 0 {
-        (BudgetVerdict::Free, "no pod on this node counts against it".to_owned(), String::new())
-    } else {
-        evaluate(budget, entries, operator)
-    };
-    let rounds = match verdict {
-        BudgetVerdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
-        BudgetVerdict::Free => Some(0),
-        BudgetVerdict::Permanent | BudgetVerdict::Now => None,
-    };
-    #[cfg(test)]
-    assert!(!budget.metadata.name.is_empty(), "a budget has a name");
-    BudgetSummary {
-        namespace: budget.metadata.namespace.clone(),
-        name: budget.metadata.name.clone(),
-        verdict,
-        operator,
-        pods,
-        allowed,
-        rounds,
-        why,
-        advice,
-    }
-}
-
-fn evaluate(
-    budget: &PodDisruptionBudget,
-    entries: &[&PodEntry<'_>],
-    operator: Option<Operator>,
-) -> (BudgetVerdict, String, String) {
-    let (expected, desired, healthy) = (budget.expected_pods, budget.desired_healthy, budget.current_healthy);
-    let name = budget.metadata.full_name();
-    match refusal(budget, &name, operator) {
-        None => {
-            let pods = count_budgeted(entries);
-            let pods = crate::text::count(pods, "pod");
-            (
-                BudgetVerdict::Waves,
-                format!("{pods} on this node, {} at a time", budget.disruptions_allowed),
-                String::new(),
-            )
-        }
-        Some(why @ Refusal::SyncFailedBefore(..)) => {
-            let advice = "maint checks it again after the disruption controller has synced it";
-            (BudgetVerdict::Now, why.detail(), advice.to_owned())
-        }
-        Some(why @ Refusal::SyncFailed(..)) => {
-            let advice = "the pods' owner has no scale subresource: use an integer minAvailable";
-            (BudgetVerdict::Permanent, why.detail(), advice.to_owned())
-        }
-        Some(Refusal::NoneAllowed { .. }) if expected > 0 && desired >= expected => match operator {
-            Some(one) => {
-                let primary = entries.iter().any(|entry| operator::is_primary(entry.pod));
-                let held = if primary {
-                    "it protects the primary until the switchover"
-                } else {
-                    "it currently protects all of its pods"
-                };
-                (BudgetVerdict::Now, format!("{held}; {one} relaxes it automatically"), one.advice().to_owned())
-            }
-            None => (
-                BudgetVerdict::Permanent,
-                format!("it requires all of its pods ({expected}) to be healthy"),
-                remedy(budget),
-            ),
-        },
-        Some(Refusal::NoneAllowed { .. }) if expected == 0 => {
-            (BudgetVerdict::Now, "it does not count any pods yet".to_owned(), String::new())
-        }
-        Some(Refusal::NoneAllowed { .. }) => {
-            let unready: Vec<String> = entries
-                .iter()
-                .filter(|entry| !entry.pod.has_ready_condition())
-                .map(|entry| entry.pod.metadata.full_name())
-                .collect();
-            let here = if unready.is_empty() {
-                String::new()
-            } else {
-                format!("; not Ready on this node: {}", unready.join(", "))
-            };
-            let away = expected.saturating_sub(healthy).max(0);
-            let why = format!("{away} of {expected} pods unhealthy, and it needs {desired} healthy{here}");
-            (BudgetVerdict::Now, why, "it allows evictions again when the pods recover".to_owned())
-        }
-        Some(other) => (BudgetVerdict::Now, other.detail(), String::new()),
-    }
-}
-
-/// Returns the remedy for a budget that never allows an eviction.
-fn remedy(budget: &PodDisruptionBudget) -> String {
-    let (expected, metadata) = (budget.expected_pods, &budget.metadata);
-    if let Some(most) = &budget.max_unavailable {
-        return format!("maxUnavailable is {most}: set it to 1, or remove the budget during the maintenance");
-    }
-    let least = budget.min_available.as_deref().unwrap_or("?");
-    if expected == 1 {
-        return format!(
-            "scale the workload to 2, set maxUnavailable: 1 (causes brief downtime), or move the pod after the \
-             cordon: kubectl -n {} rollout restart",
-            metadata.namespace
-        );
-    }
-    format!("minAvailable is {least} with {expected} pods: set maxUnavailable: 1, or scale the workload up")
 }
 
 #[cfg(test)]

@@ -55,6 +55,8 @@ pub enum UnevictableReason {
     TwoBudgets(Vec<String>),
     /// Its budget never allows an eviction.
     Budget(String),
+    /// Several pods of this StatefulSet are pinned to the node, and each would wait for the other's replacement.
+    PinnedStatefulSet(String),
 }
 
 impl std::fmt::Display for UnevictableReason {
@@ -69,6 +71,9 @@ impl std::fmt::Display for UnevictableReason {
                 write!(f, "has more than one budget ({}), so every eviction is refused", names.join(", "))
             }
             Self::Budget(why) => f.write_str(why),
+            Self::PinnedStatefulSet(name) => {
+                write!(f, "is one of several pods of StatefulSet {name} that can run only on this node")
+            }
         }
     }
 }
@@ -81,6 +86,7 @@ impl UnevictableReason {
             Self::SkippedWithKured(_) => Reason::PodSkippedWithKured,
             Self::TwoBudgets(_) => Reason::DisruptionBudgetsOverlap,
             Self::Budget(_) => Reason::DisruptionBudgetPermanent,
+            Self::PinnedStatefulSet(_) => Reason::StatefulSetPinned,
         }
     }
 
@@ -96,6 +102,10 @@ impl UnevictableReason {
             }
             Self::TwoBudgets(_) => "change the selectors so that only one budget covers it".to_owned(),
             Self::Budget(_) => "see its budget".to_owned(),
+            Self::PinnedStatefulSet(_) => {
+                "move its members to different nodes, or let them go down together with a drain rule that sets `force`"
+                    .to_owned()
+            }
         }
     }
 }

@@ -329,7 +329,8 @@ impl<'v, 'a> Queues<'v, 'a> {
                 if let Some(node) = self.view.earlier_drain.as_ref().filter(|_| expected > 0) {
                     return wait(format!("{node} is also being drained, and its pods are evicted first"));
                 }
-                if found >= expected {
+                // On a single node, no replacement can start before the drain ends.
+                if found >= expected || self.view.is_only_node() {
                     return Ok(());
                 }
                 match self.view.unschedulable_sibling(entry.pod) {

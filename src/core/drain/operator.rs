@@ -17,6 +17,8 @@ crate::api::names! {
         Rook = "Rook",
         /// Strimzi: its drain cleaner moves Kafka's pods.
         Strimzi = "Strimzi",
+        /// Zalando's Postgres operator: switches over when the leader's node is cordoned.
+        Zalando = "Zalando",
     }
 }
 
@@ -29,6 +31,7 @@ impl Operator {
             Self::KubeVirt => (&["kubevirt.io"], &["kubevirt.io"]),
             Self::Rook => (&["ceph.rook.io"], &["rook.io/", "ceph_daemon_id", "rook_cluster"]),
             Self::Strimzi => (&["kafka.strimzi.io", "core.strimzi.io"], &["strimzi.io/"]),
+            Self::Zalando => (&["acid.zalan.do"], &["spilo-role"]),
         }
     }
 
@@ -54,6 +57,23 @@ impl Operator {
         Self::ALL.iter().copied().find(|one| one.matches(&owners, pod.metadata.labels.keys()))
     }
 
+    /// Whether the operator relaxes a budget over these pods that allows no eviction.
+    pub(super) fn relaxes<'p>(self, budget: &PodDisruptionBudget, mut pods: impl Iterator<Item = &'p Pod>) -> bool {
+        match self {
+            Self::Rook => pods.any(Self::is_osd),
+            // A switchover moves one pod out of the budget. It does not help with a user's budget over all instances.
+            Self::CloudNativePg => budget.expected_pods <= 1 || !budget.owners.is_empty(),
+            Self::Zalando => budget.expected_pods <= 1,
+            Self::Longhorn | Self::KubeVirt | Self::Strimzi => true,
+        }
+    }
+
+    /// Whether the pod is a Ceph OSD that Rook runs.
+    #[must_use]
+    pub fn is_osd(pod: &Pod) -> bool {
+        pod.metadata.labels.get("app").is_some_and(|app| app == "rook-ceph-osd")
+    }
+
     /// Returns what to do if the operator does not relax its budget.
     pub const fn advice(self) -> &'static str {
         match self {
@@ -69,6 +89,10 @@ impl Operator {
             Self::Rook => "Rook allows disruptions in one failure domain at a time; Ceph must be healthy in the others",
             Self::Strimzi => {
                 "Strimzi's Drain Cleaner has the operator restart the pod; without it, set maxUnavailable: 1"
+            }
+            Self::Zalando => {
+                "the operator switches over after the cordon, unless the node has its node_readiness_label or the \
+                 cluster is outside its maintenanceWindows"
             }
         }
     }

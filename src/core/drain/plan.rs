@@ -104,7 +104,8 @@ impl DrainPlan {
     /// Builds the preview from a view of the node.
     pub fn of(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
         let budgets = budgets::summaries(view);
-        let never: Vec<UnevictablePod> = view.to_evict().filter_map(|entry| unevictable(entry, &budgets)).collect();
+        let never: Vec<UnevictablePod> =
+            view.to_evict().filter_map(|entry| unevictable(view, entry, &budgets)).collect();
         let stays = view.entries.iter().filter_map(|entry| match &entry.disposition {
             Disposition::Stays(why) => Some(StayingPod {
                 namespace: entry.pod.metadata.namespace.clone(),
@@ -145,7 +146,7 @@ impl DrainPlan {
 }
 
 /// Returns why a pod cannot be evicted, taking its budgets into account.
-fn unevictable(entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<UnevictablePod> {
+fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<UnevictablePod> {
     let metadata = &entry.pod.metadata;
     let (why, advice) = match (&entry.disposition, check_eviction(entry)) {
         (Disposition::Unevictable(_), _) if entry.pod.is_terminating() => return None,
@@ -161,7 +162,7 @@ fn unevictable(entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<Unevic
             let why = format!("is blocked by budget {}: {}", budget.metadata.full_name(), summary.why);
             (UnevictableReason::Budget(why), Some(summary.advice.clone()))
         }
-        _ => return None,
+        _ => (UnevictableReason::PinnedStatefulSet(pinned_stateful_set(view, entry)?), None),
     };
     Some(UnevictablePod {
         namespace: metadata.namespace.clone(),
@@ -172,11 +173,20 @@ fn unevictable(entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<Unevic
     })
 }
 
+/// Returns the pod's StatefulSet if it has no budget and several of its pods are pinned. The second would wait for the
+/// first to be Ready again.
+fn pinned_stateful_set(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
+    let waits = entry.pinned && matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force;
+    let pinned = || view.to_evict().filter(|other| other.pinned && other.queue == entry.queue).count();
+    let owner = entry.pod.controller.as_ref().filter(|_| waits && !view.is_only_node() && pinned() > 1)?;
+    Some(owner.name.clone())
+}
+
 fn waves_of(view: &DrainView<'_>, budgets: &[BudgetSummary]) -> Vec<PlannedWave> {
     let mut by_wave: BTreeMap<Wave, Vec<&PodEntry<'_>>> = BTreeMap::new();
     for entry in view.to_evict() {
         if let Disposition::Evict(wave) = &entry.disposition
-            && unevictable(entry, budgets).is_none()
+            && unevictable(view, entry, budgets).is_none()
         {
             by_wave.entry(*wave).or_default().push(entry);
         }

@@ -113,8 +113,10 @@ impl Cluster {
         let ready = if self.node_ready.unwrap_or(true) { "True" } else { "Unknown" };
         let node = json!({"metadata": {"name": NODE}, "spec": {}, "status": {"nodeInfo": {"bootID": "b", "kernelVersion": "6"},
             "conditions": [{"type": "Ready", "status": ready}]}});
+        let mut other = node.clone();
+        other["metadata"]["name"] = json!("n2");
         Facts {
-            nodes: known::<Node>(&[node], at),
+            nodes: known::<Node>(&[node, other], at),
             target_pods: known(&self.pods, at),
             unscheduled_pods: known(&self.unscheduled, at),
             pod_disruption_budgets: known(&self.budgets, at),

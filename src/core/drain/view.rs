@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use super::classify::{DaemonSets, Disposition, classify};
 use super::eviction::EvictionQueue;
 use super::operator::Operator;
+use super::pinning::is_pinned;
 use super::rules::Treatment;
 use super::waves::Wave;
 use crate::api::Action;
@@ -44,6 +45,7 @@ pub struct DrainView<'a> {
     /// Another node whose drain started earlier. For a StatefulSet without a budget, that node's pods are evicted
     /// first, because the StatefulSet's status does not reflect an eviction immediately.
     pub earlier_drain: Option<String>,
+    pub(super) facts: &'a Facts,
     pub(super) workloads: Workloads<'a>,
     /// Unschedulable pods of any controller. Empty if unknown.
     unscheduled: Vec<&'a Pod>,
@@ -66,6 +68,8 @@ pub struct PodEntry<'a> {
     pub queue: EvictionQueue,
     /// The operator that manages the pod.
     pub operator: Option<Operator>,
+    /// The pod is evicted, and its replacement can run on no other node.
+    pub pinned: bool,
 }
 
 impl PodEntry<'_> {
@@ -240,7 +244,18 @@ impl<'a> DrainView<'a> {
             let disposition = classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured);
             let (covering, budgets_unknown) = budgets.covering(pod);
             let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
-            entries.push(PodEntry { pod, disposition, treatment, budgets: covering, budgets_unknown, queue, operator });
+            let is_evicted = matches!(disposition, Disposition::Evict(_)) && !pod.is_terminating();
+            let pinned = is_evicted && is_pinned(pod, input.node, facts);
+            entries.push(PodEntry {
+                pod,
+                disposition,
+                treatment,
+                budgets: covering,
+                budgets_unknown,
+                queue,
+                operator,
+                pinned,
+            });
         }
         entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         let silent = |node: &Node| node.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
@@ -259,6 +274,7 @@ impl<'a> DrainView<'a> {
             budgets_at,
             kubelet_unresponsive,
             earlier_drain: None,
+            facts,
             workloads,
             unscheduled,
         })
@@ -272,13 +288,20 @@ impl<'a> DrainView<'a> {
         Some((first.metadata.name.as_str(), first.unschedulable()?))
     }
 
+    /// Whether the cluster has no other node.
+    pub(super) fn is_only_node(&self) -> bool {
+        self.facts.nodes.known().is_some_and(|nodes| nodes.len() == 1)
+    }
+
     /// Returns the pods that must leave the node, including unevictable ones, in eviction order.
     pub fn to_evict(&self) -> impl Iterator<Item = &PodEntry<'a>> {
         self.entries.iter().filter(|entry| !matches!(entry.disposition, Disposition::Stays(_)))
     }
 }
 
-/// Pods are evicted by wave, then by ascending priority, then by name.
-fn sort_key<'e>(entry: &'e PodEntry<'_>) -> (Option<Wave>, i64, &'e str, &'e str) {
-    (entry.wave(), entry.pod.priority, &entry.pod.metadata.namespace, &entry.pod.metadata.name)
+/// Pods are evicted by wave, then by ascending priority, then by name. A pinned pod goes after those that share its
+/// queue, because they would wait for its replacement.
+fn sort_key<'e>(entry: &'e PodEntry<'_>) -> (Option<Wave>, bool, i64, &'e str, &'e str) {
+    let is_last = entry.pinned && !matches!(entry.queue, EvictionQueue::Pod(_));
+    (entry.wave(), is_last, entry.pod.priority, &entry.pod.metadata.namespace, &entry.pod.metadata.name)
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::classify::{Disposition, StayReason};
-use super::eviction::EvictionQueue;
 use super::operator::{database_cluster, is_primary};
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
@@ -83,24 +82,13 @@ pub(super) fn grace_of(entry: &PodEntry<'_>) -> i64 {
 
 fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
     let node = view.node;
-    let one_by_one = matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force;
-    let others_of_its_set =
-        view.to_evict().filter(|other| one_by_one && other.queue == entry.queue).count().saturating_sub(1);
     let pod = entry.pod;
     let mut found = Vec::new();
     let mut warn = |kind, message: String| {
         found.push(Warning::new(kind, pod.metadata.full_name(), message));
     };
     if !pod.placement.pinned_to.is_empty() && pod.placement.pinned_to.iter().all(|name| name == node) {
-        let waits = if others_of_its_set > 0 {
-            format!(
-                "; this blocks {} of its StatefulSet on this node, so the drain will time out",
-                crate::text::count(others_of_its_set, "other pod")
-            )
-        } else {
-            String::new()
-        };
-        warn(WarningKind::Pinned, format!("can run only on this node and is down until the node returns{waits}"));
+        warn(WarningKind::Pinned, "can run only on this node and is down until the node returns".to_owned());
     }
     if !pod.placement.empty_dirs.is_empty() {
         let names: Vec<String> = pod
@@ -191,9 +179,7 @@ fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
 /// suggestion, because a second pod is another member and not a replacement.
 fn scale_up_remedy(pod: &Pod) -> Option<String> {
     let owner = pod.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
-    let hash = pod.metadata.labels.get("pod-template-hash");
-    let of_deployment = hash.and_then(|hash| owner.name.strip_suffix(hash.as_str())?.strip_suffix('-'));
-    let (kind, name) = of_deployment.map_or(("replicaset", owner.name.as_str()), |name| ("deployment", name));
+    let (kind, name) = pod.deployment().map_or(("replicaset", owner.name.as_str()), |name| ("deployment", name));
     let namespace = &pod.metadata.namespace;
     Some(format!("to avoid downtime, scale up first: kubectl -n {namespace} scale {kind} {name} --replicas=2"))
 }
@@ -361,23 +347,6 @@ mod tests {
                 "pinned",
                 warnings_for(spec(json!({"nodeSelector": {"kubernetes.io/hostname": "n1"}})), vec![], vec![]),
                 &["pinned shop/web-0 can run only on this node and is down until the node returns"],
-            ),
-            (
-                "pinned, with another of its StatefulSet",
-                warnings_for(
-                    vec![
-                        {
-                            let mut pinned = stateful_pod("db", 0);
-                            pinned["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "n1"});
-                            pinned
-                        },
-                        stateful_pod("db", 1),
-                    ],
-                    vec![workload("db", 3, 3)],
-                    vec![],
-                ),
-                &["pinned shop/db-0 can run only on this node and is down until the node returns; this blocks \
-                     1 other pod of its StatefulSet on this node, so the drain will time out"],
             ),
             (
                 "grace at the deadline",

@@ -60,11 +60,11 @@ fn kind_of(pod: &Pod) -> WaveKind {
     let label = |key: &str| pod.metadata.labels.get(key).map(String::as_str);
     let storage = label("longhorn.io/component") == Some("instance-manager")
         || pod.is_controlled_by("InstanceManager")
-        || label("app") == Some("rook-ceph-osd");
+        || Operator::is_osd(pod);
     if storage {
         return WaveKind::Storage;
     }
-    if matches!(Operator::of_pod(pod), Some(Operator::CloudNativePg | Operator::Strimzi)) {
+    if matches!(Operator::of_pod(pod), Some(Operator::CloudNativePg | Operator::Strimzi | Operator::Zalando)) {
         return WaveKind::Database;
     }
     let class = pod.priority_class.as_deref().is_some_and(|class| class.starts_with("system-"));

@@ -172,6 +172,13 @@ impl Pod {
         self.controller.as_ref().is_some_and(|controller| controller.kind == kind)
     }
 
+    /// The name of the pod's Deployment, which names each ReplicaSet after itself and the template hash.
+    #[must_use]
+    pub fn deployment(&self) -> Option<&str> {
+        let owner = self.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
+        owner.name.strip_suffix(self.metadata.labels.get("pod-template-hash")?.as_str())?.strip_suffix('-')
+    }
+
     /// Whether this is one of maint's own pods, by namespace and label.
     pub fn is_own(&self, namespace: &str) -> bool {
         let (label, value) = names::LABEL_OWN_PODS;

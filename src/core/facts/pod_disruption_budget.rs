@@ -54,6 +54,20 @@ impl PodDisruptionBudget {
             && self.selector.as_ref().is_some_and(|selector| selector.matches(&pod.labels))
     }
 
+    /// Whether the budget requires all of its pods to be healthy.
+    #[must_use]
+    pub const fn requires_all(&self) -> bool {
+        self.expected_pods > 0 && self.desired_healthy >= self.expected_pods
+    }
+
+    /// Whether `status.expectedPods` may include pods that never become healthy. With an integer `minAvailable`, it
+    /// counts all selected pods, even finished ones (`getExpectedPodCount` in Kubernetes' `disruption.go`).
+    #[must_use]
+    pub fn may_be_inflated(&self) -> bool {
+        let is_integer = self.min_available.as_ref().is_some_and(|least| !least.ends_with('%'));
+        is_integer && !self.requires_all() && self.current_healthy < self.expected_pods
+    }
+
     /// Whether the status reflects the current spec. Until it does, the API server refuses evictions with "still being
     /// processed".
     pub fn is_observed(&self) -> bool {

@@ -1,35 +1,59 @@
 //! Gate `disruption-budgets`: every eviction that the drain needs can eventually succeed.
 //!
-//! Checks: the budgets that cover the target's pods. Two budgets on one pod block, as does a budget that never allows
-//! an eviction. A budget that is only exhausted right now warns, because the drain waits for it until its deadline. So
-//! does one that Rook or Strimzi relaxes by itself. Budgets that Longhorn, CloudNativePG and KubeVirt keep at zero by
-//! design are left to their own gates.
+//! Checks:
+//! - Two budgets on one pod block, as does a budget that never allows an eviction, or fewer than its pinned pods need.
+//!   Several pinned pods of a StatefulSet without a budget block too.
+//! - A budget that is only exhausted right now warns, because the drain waits for it until its deadline. Budgets that
+//!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
+//! - A budget that an operator must relax blocks if the operator will not.
+//! - A pod that is stuck terminating blocks if a drain would wait for it.
 //!
 //! Why: a node that can never be drained would be cordoned, partly drained and rolled back every night
 //! (kubernetes#66811, #93476, #75957; CloudNativePG#2570).
 //!
-//! Source of truth: `policy/v1` PodDisruptionBudgets and the target's pods. See [`crate::drain`].
+//! Source of truth: `policy/v1` PodDisruptionBudgets, pods and PersistentVolumes. See [`crate::drain`].
 //!
 //! Scopes: those with strategy drain, at start only.
 //!
-//! When unknown: pods or budgets could not be read.
+//! When unknown: pods, budgets or the volumes of pods that wait for each other could not be read.
 //!
-//! Runbook: `runbooks/DisruptionBudget*.md`
+//! Runbook: `runbooks/DisruptionBudget*.md`, `StatefulSetPinned.md`, `PodStuckTerminating.md`, `RookBlocksDrain.md`,
+//! `OperatorCannotMovePod.md`
 
+mod operators;
+mod stuck;
 #[cfg(test)]
 mod tests;
+
+use std::collections::BTreeSet;
 
 use super::support::drain;
 use super::support::listing::{read_built_in, report_missing_field};
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
-use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan};
+use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry};
+use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::DisruptionBudgets,
     moments: &[Moment::Start],
-    reads: drain::READS,
-    reasons: &[Reason::DisruptionBudgetsOverlap, Reason::DisruptionBudgetPermanent, Reason::DisruptionBudgetExhausted],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::TargetPods,
+        SourceId::PodDisruptionBudgets,
+        SourceId::DaemonSets,
+        SourceId::PersistentVolumes,
+        SourceId::OtherPods,
+    ],
+    reasons: &[
+        Reason::DisruptionBudgetsOverlap,
+        Reason::DisruptionBudgetPermanent,
+        Reason::DisruptionBudgetExhausted,
+        Reason::StatefulSetPinned,
+        Reason::PodStuckTerminating,
+        Reason::RookBlocksDrain,
+        Reason::OperatorCannotMovePod,
+    ],
     default_policy: Policy::Require,
     doc: "no PodDisruptionBudget permanently blocks an eviction from the node",
     check,
@@ -47,19 +71,64 @@ fn check(input: &GateInput<'_>) -> Finding {
         report_missing_field(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
     }
     let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
+    require_related(&mut draft, input, &view);
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
-    for pod in plan.never.iter().filter(|pod| pod.reason == Reason::DisruptionBudgetsOverlap) {
+    for pod in &plan.never {
+        let (field, value, expected) = match pod.reason {
+            Reason::DisruptionBudgetsOverlap => ("PodDisruptionBudgets that cover it", "2 or more", "1"),
+            Reason::StatefulSetPinned => ("eligible nodes", input.target, "at least one other node"),
+            _ => continue,
+        };
         let name = format!("{}/{}", pod.namespace, pod.name);
-        let evidence = Evidence::new(format!("Pod {name}"), "PodDisruptionBudgets that cover it", "2 or more", "1");
-        draft.block(Reason::DisruptionBudgetsOverlap, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
+        let evidence = Evidence::new(format!("Pod {name}"), field, value, expected);
+        draft.block(pod.reason, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
     }
     for budget in plan.budgets_with(BudgetVerdict::Permanent) {
         draft.block(Reason::DisruptionBudgetPermanent, describe(budget), evidence(budget));
     }
-    for budget in plan.budgets_with(BudgetVerdict::Now).filter(|budget| !is_checked_by_another_gate(input, budget)) {
-        draft.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
+    for budget in plan.budgets_with(BudgetVerdict::Now).chain(plan.budgets_with(BudgetVerdict::Waves)) {
+        if let Some((reason, why)) = operators::obstacle(input, &view, budget) {
+            draft.block(reason, format!("budget {}/{}: {why}", budget.namespace, budget.name), evidence(budget));
+        } else if budget.verdict == BudgetVerdict::Now && !is_checked_by_another_gate(input, budget) {
+            draft.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
+        }
     }
+    stuck::check(&mut draft, input, &view);
     draft.finish(plan.verdict_line())
+}
+
+/// The namespaces and label selectors of the pods on other nodes that the gate needs.
+pub(super) fn related_pods(facts: &Facts) -> impl Iterator<Item = (String, String)> {
+    // Longhorn has a budget for each node, and none of them needs other pods.
+    let is_relevant =
+        |one: &&PodDisruptionBudget| one.may_be_inflated() || Operator::of_budget(one) != Some(Operator::Longhorn);
+    let budgets = facts.pod_disruption_budgets.good().filter(is_relevant);
+    budgets.flat_map(|budget| {
+        let covered = facts.target_pods.good().filter(|pod| budget.covers(&pod.metadata));
+        covered.flat_map(|pod| selections(budget, pod))
+    })
+}
+
+/// The pods to list for a budget that covers this pod.
+fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String, String)> {
+    let mut found = operators::selections(budget, pod);
+    if budget.may_be_inflated() {
+        found.push((budget.metadata.namespace.clone(), String::new()));
+    }
+    found
+}
+
+/// Adds an unknown if pods on other nodes or volumes affect the result and cannot be read.
+fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
+    let needs_pods =
+        |entry: &PodEntry<'_>| entry.budgets.iter().any(|budget| !selections(budget, entry.pod).is_empty());
+    if view.to_evict().any(needs_pods) {
+        read_built_in(draft, SourceId::OtherPods, &input.facts.other_pods);
+    }
+    let mut queues = BTreeSet::new();
+    if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {
+        read_built_in(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
+    }
 }
 
 /// Budgets that allow no disruptions in a healthy cluster: a selector label, its value (`None` matches any) and the

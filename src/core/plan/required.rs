@@ -71,6 +71,8 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
     if phase == Phase::Draining {
         // Budgets are checked before an eviction, and StatefulSet pods are evicted one at a time.
         sources.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets]);
+        // Pods with a local volume are evicted last.
+        sources.insert(SourceId::PersistentVolumes);
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {
             // An unscheduled replacement explains why the next eviction is blocked.
             sources.insert(SourceId::UnscheduledPods);

@@ -222,11 +222,15 @@ fn each_budget_has_a_verdict_and_a_remedy() {
         ("enough", web(2), one(status(2, 5, 3, 5)), "waves (1): 2 pods on this node, 2 at a time | "),
         (
             "one replica, minAvailable 1",
-            web(1),
+            vec![pod_document(
+                "web-7d-x",
+                json!({"metadata": {"labels": {"pod-template-hash": "7d"}, "ownerReferences": [
+                    {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-7d", "uid": "u", "controller": true}]}}),
+            )],
             says(json!({"minAvailable": 1}), status(0, 1, 1, 1)),
-            "permanent (-): it requires all of its pods (1) to be healthy | scale the workload to 2, set \
+            "permanent (-): it requires all of its pods (1) to be healthy | scale the workload to 2, or set \
              maxUnavailable: 1 (causes brief downtime), or move the pod after the cordon: kubectl -n shop \
-             rollout restart",
+             rollout restart deployment/web",
         ),
         (
             "minAvailable 100%",

@@ -652,3 +652,25 @@ fn history_keeps_one_response_per_pod_up_to_the_limit() {
         (2_000, "a", &EvictionResponse::Accepted)
     );
 }
+
+#[test]
+fn pinned_pod_goes_last_in_its_queue() {
+    let pinned = pod_document("a", json!({"spec": {"nodeSelector": {"disk": "fast"}}}));
+    let cluster = cluster(vec![pinned, web("b")], vec![budget_document("web", json!({}))]);
+    assert_eq!(
+        describe(&decide(&cluster, &EvictionHistory::default(), 0)),
+        "[b] a waits for its turn in budget shop/web"
+    );
+}
+
+#[test]
+fn stateful_set_on_a_single_node_does_not_wait_for_replacements() {
+    let cluster =
+        Cluster { pods: vec![stateful_pod("db", 1)], stateful_sets: vec![workload("db", 2, 1)], ..Cluster::default() };
+    let mut facts = cluster.facts(now());
+    if let crate::facts::Observation::Known { value, .. } = &mut facts.nodes {
+        value.truncate(1);
+    }
+    let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
+    assert_eq!(describe(&found), "[db-1] ");
+}

@@ -1,6 +1,7 @@
 //! A pod's ties to its node: local volumes, claims, node affinity and tolerations.
 
 use crate::facts::{Fields, Malformed};
+use crate::selector::LabelSelector;
 
 /// A pod's ties to its node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -12,6 +13,9 @@ pub struct Placement {
     /// The only nodes that the pod can run on, according to `nodeSelector` or required node affinity on the host name
     /// or node name. Empty if it is not pinned.
     pub pinned_to: Vec<String>,
+    /// The label expressions of the required node affinity. A node must match one term. Empty means any node, or an
+    /// operator that maint does not evaluate (`Gt`, `Lt`).
+    pub node_terms: Vec<LabelSelector>,
     /// Whether the pod tolerates `node.kubernetes.io/unschedulable` and so can return to a cordoned node.
     pub tolerates_cordon: bool,
 }
@@ -46,24 +50,34 @@ impl Placement {
                 claims.push(name.to_owned());
             }
         }
-        Ok(Self { empty_dirs, claims, pinned_to: pins(spec)?, tolerates_cordon: tolerates_cordon(spec)? })
+        let terms = required_terms(spec)?;
+        let node_terms = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>().unwrap_or_default();
+        Ok(Self {
+            empty_dirs,
+            claims,
+            pinned_to: pins(spec, &terms)?,
+            node_terms,
+            tolerates_cordon: tolerates_cordon(spec)?,
+        })
     }
 }
 
-fn pins(spec: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+fn required_terms<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
+    let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
+    let Some(node) = affinity.optional_object("nodeAffinity")? else { return Ok(Vec::new()) };
+    let required = node.optional_object("requiredDuringSchedulingIgnoredDuringExecution")?;
+    required.map_or(Ok(Vec::new()), |required| required.objects("nodeSelectorTerms"))
+}
+
+fn pins(spec: &Fields<'_>, terms: &[Fields<'_>]) -> Result<Vec<String>, Malformed> {
     if let Some(name) = spec.string_map("nodeSelector")?.remove(HOST_NAME) {
         return Ok(vec![name]);
     }
-    let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
-    let Some(node) = affinity.optional_object("nodeAffinity")? else { return Ok(Vec::new()) };
-    let Some(required) = node.optional_object("requiredDuringSchedulingIgnoredDuringExecution")? else {
-        return Ok(Vec::new());
-    };
     let mut names = Vec::new();
     // Terms are ORed, so a term that names no node allows any node.
-    for term in required.objects("nodeSelectorTerms")? {
-        let by_label = named(&term, "matchExpressions", HOST_NAME)?;
-        let by_field = named(&term, "matchFields", "metadata.name")?;
+    for term in terms {
+        let by_label = named(term, "matchExpressions", HOST_NAME)?;
+        let by_field = named(term, "matchFields", "metadata.name")?;
         match by_field.or(by_label) {
             Some(found) => names.extend(found),
             None => return Ok(Vec::new()),

@@ -1,19 +1,20 @@
 //! Tests for gate `disruption-budgets`.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::super::support::drain::testing::{budget, daemon, daemon_set, pod};
-use super::super::testing::table::{Row, Table};
-use super::super::testing::{Case, World, survivors};
+use super::super::testing::table::{Row, Table, failed};
+use super::super::testing::{Case, World, ago, kured_daemon_set, survivors};
 use super::GATE;
-use crate::api::{Reason, SourceId, Status, Strategy};
+use crate::api::SourceId::{DaemonSets, Nodes, OtherPods, PersistentVolumes, PodDisruptionBudgets, TargetPods};
+use crate::api::{Reason, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
 
 /// Two of three pods are on the node, and the budget allows one eviction at a time.
 fn world() -> World {
     let mut world = World::healthy();
-    *world.of(SourceId::TargetPods) = vec![pod("web-a"), pod("web-b")];
-    *world.of(SourceId::PodDisruptionBudgets) = vec![budget("web", 2, 3, 3)];
+    *world.of(TargetPods) = vec![pod("web-a"), pod("web-b")];
+    *world.of(PodDisruptionBudgets) = vec![budget("web", 2, 3, 3)];
     world
 }
 
@@ -28,7 +29,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         ("one at a time", same, start, Status::Pass, Reason::Passed, "worker2 has 2 pods to evict in 1 wave"),
         (
             "minAvailable equals the replica count",
-            |w| w.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
+            |w| w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
             start,
             Status::Block,
             Reason::DisruptionBudgetPermanent,
@@ -39,7 +40,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
             |w| {
                 let mut second = budget("all", 1, 3, 3);
                 second["spec"]["selector"] = json!({});
-                w.of(SourceId::PodDisruptionBudgets).push(second);
+                w.of(PodDisruptionBudgets).push(second);
             },
             start,
             Status::Block,
@@ -48,7 +49,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         ),
         (
             "a pod elsewhere is not Ready: for now",
-            |w| w.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 2, 2, 3),
+            |w| w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3),
             start,
             Status::Warn,
             Reason::DisruptionBudgetExhausted,
@@ -57,7 +58,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         (
             "without /scale",
             |w| {
-                let one = &mut w.of(SourceId::PodDisruptionBudgets)[0];
+                let one = &mut w.of(PodDisruptionBudgets)[0];
                 one["status"]["disruptionsAllowed"] = json!(0);
                 one["status"]["conditions"] = json!([{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "foos.example.com does not implement the scale subresource"}]);
             },
@@ -71,7 +72,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
             |w| {
                 let mut other = budget("web", 3, 3, 3);
                 other["metadata"]["namespace"] = json!("other");
-                w.of(SourceId::PodDisruptionBudgets)[0] = other;
+                w.of(PodDisruptionBudgets)[0] = other;
             },
             start,
             Status::Pass,
@@ -81,9 +82,9 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         (
             "a permanent one over pods that stay",
             |w| {
-                *w.of(SourceId::TargetPods) = vec![daemon("agent-a", "agent")];
-                *w.of(SourceId::DaemonSets) = vec![daemon_set("agent")];
-                w.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
+                *w.of(TargetPods) = vec![daemon("agent-a", "agent")];
+                *w.of(DaemonSets) = vec![daemon_set("agent")];
+                w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
             },
             start,
             Status::Pass,
@@ -93,10 +94,10 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         (
             "a permanent one over pods of another node",
             |w| {
-                for pod in w.of(SourceId::TargetPods) {
+                for pod in w.of(TargetPods) {
                     pod["spec"]["nodeName"] = json!("worker1");
                 }
-                w.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
+                w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
             },
             start,
             Status::Pass,
@@ -105,7 +106,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         ),
         (
             "cordon-only",
-            |w| w.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
+            |w| w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
             |case| case.strategy = Strategy::CordonOnly,
             Status::NotApplicable,
             Reason::Passed,
@@ -143,7 +144,7 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
         ),
         (
             "a pod without its phase",
-            |w| w.of(SourceId::TargetPods)[0]["status"]["conditions"] = json!("odd"),
+            |w| w.of(TargetPods)[0]["status"]["conditions"] = json!("odd"),
             start,
             Status::Unknown,
             Reason::ObservationMalformed,
@@ -156,8 +157,8 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
 #[test]
 fn mutations_do_not_turn_a_block_into_a_pass() {
     let mut world = world();
-    *world.of(SourceId::TargetPods) = vec![pod("web-a")];
-    world.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
+    *world.of(TargetPods) = vec![pod("web-a")];
+    world.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
     let left = survivors(&GATE, &world, |_| {});
     // Each of these mutations yields a different pod or budget, or a pod that Kubernetes allows to be evicted.
     let allowed = [
@@ -175,4 +176,133 @@ fn mutations_do_not_turn_a_block_into_a_pass() {
     ];
     let bad: Vec<_> = left.iter().filter(|path| !allowed.iter().any(|start| path.starts_with(start))).collect();
     assert!(bad.is_empty(), "{bad:#?}");
+}
+
+fn edit_pods(world: &mut World, pointer: &str, value: &Value) {
+    let (parent, key) = pointer.rsplit_once('/').expect("a pointer");
+    for pod in world.of(TargetPods) {
+        pod.pointer_mut(parent).expect("a parent")[key] = value.clone();
+    }
+}
+
+/// Gives each pod a volume that only the node with the same index can mount.
+fn local_volumes(world: &mut World, nodes: [&str; 2]) {
+    for (name, node) in ["web-a", "web-b"].into_iter().zip(nodes) {
+        world.named(TargetPods, name)["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": name}}]);
+        let term = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["worker2", node]}]});
+        world.of(PersistentVolumes).push(json!({"metadata": {"name": name}, "spec": {
+            "claimRef": {"namespace": "shop", "name": name}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}));
+    }
+}
+
+fn pin(world: &mut World) {
+    local_volumes(world, ["worker2"; 2]);
+}
+
+fn without_budget(world: &mut World) {
+    world.of(PodDisruptionBudgets).clear();
+    edit_pods(world, "/metadata/ownerReferences/0/kind", &json!("StatefulSet"));
+}
+
+/// A pod on another node.
+fn other(world: &mut World, name: &str, app: &str, phase: &str) {
+    let mut other = pod(name);
+    other["metadata"]["labels"] = json!({"app": app});
+    other["spec"]["nodeName"] = json!("worker1");
+    if app != "web" {
+        other["metadata"]["namespace"] = json!("operators");
+    }
+    if phase != "Running" {
+        other["status"] = json!({"phase": phase});
+    }
+    world.of(OtherPods).push(other);
+}
+
+/// Only `web-a` is on the node, with this label and under this budget.
+fn single(world: &mut World, (key, value): (&str, &str), budget: Value) {
+    world.of(TargetPods).truncate(1);
+    world.of(TargetPods)[0]["metadata"]["labels"][key] = json!(value);
+    *world.of(PodDisruptionBudgets) = vec![budget];
+}
+
+fn terminating(world: &mut World, seconds: i64, phase: &str) {
+    let pod = world.named(TargetPods, "web-a");
+    pod["metadata"]["deletionTimestamp"] = json!(ago(seconds));
+    pod["metadata"]["finalizers"] = json!(["example.org/report"]);
+    pod["status"]["phase"] = json!(phase);
+}
+
+fn rook(world: &mut World, mut budget: Value) {
+    edit_pods(world, "/metadata/labels", &json!({"app": "rook-ceph-osd", "rook_cluster": "shop"}));
+    budget["spec"]["selector"] = json!({});
+    *world.of(PodDisruptionBudgets) = vec![budget];
+    pin(world);
+}
+
+fn zalando(world: &mut World, operator: &str, standby: &str) {
+    single(world, ("spilo-role", "master"), budget("web", 1, 1, 1));
+    other(world, "operator", "postgres-operator", operator);
+    other(world, "web-c", "web", standby);
+}
+
+fn strimzi(world: &mut World) {
+    single(world, ("strimzi.io/cluster", "kafka"), budget("web", 3, 3, 3));
+    other(world, "operator", "strimzi-cluster-operator", "Running");
+}
+
+#[test]
+fn drains_that_cannot_finish_block() {
+    use Reason::{
+        DisruptionBudgetExhausted as Exhausted, DisruptionBudgetPermanent as Permanent, ObservationFailed,
+        OperatorCannotMovePod, Passed, PodStuckTerminating, RookBlocksDrain, StatefulSetPinned,
+    };
+    use Status::{Block, Pass, Unknown, Warn};
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("two local volumes", pin, start, Block, Permanent, "allows 1 disruption, but 2 of its pods can run only on this node"),
+        ("one local volume", |w| local_volumes(w, ["worker2", "worker3"]), start, Pass, Passed, ""),
+        ("two local volumes and two disruptions", |w| { pin(w); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 3, 3); }, start, Pass, Passed, ""),
+        ("unreadable volumes", pin, |case| case.facts.persistent_volumes = failed(FailureKind::Timeout), Unknown, ObservationFailed, "persistent-volumes"),
+        ("a label of no other node", |w| edit_pods(w, "/spec/nodeSelector", &json!({"gpu": "yes"})), start, Block, Permanent, "web-a, web-b"),
+        ("an affinity to no other node", |w| edit_pods(w, "/spec/affinity", &json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution":
+            {"nodeSelectorTerms": [{"matchExpressions": [{"key": "gpu", "operator": "Exists"}]}]}}})), start, Block, Permanent, "web-a, web-b"),
+        ("all other nodes are tainted", |w| for node in ["worker1", "worker3"] { w.named(Nodes, node)["spec"]["taints"] = json!([{"key": "x", "effect": "NoSchedule"}]); }, start, Block, Permanent, "web-a, web-b"),
+        ("a pinned StatefulSet", |w| { pin(w); without_budget(w); }, start, Block, StatefulSetPinned, "StatefulSet web-1"),
+        ("a StatefulSet with one pinned pod", |w| { local_volumes(w, ["worker2", "worker3"]); without_budget(w); }, start, Pass, Passed, ""),
+        ("a StatefulSet on a single node", |w| { without_budget(w); *w.of(Nodes) = vec![w.named(Nodes, "worker2").clone()]; }, start, Pass, Passed, ""),
+
+        ("a finished pod here", |w| { w.named(TargetPods, "web-b")["status"] = json!({"phase": "Failed"}); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 1, 2); }, start, Block, Permanent, "not counting 1 finished"),
+        ("a finished pod elsewhere", |w| { other(w, "old", "web", "Succeeded"); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Block, Permanent, "not counting 1 finished"),
+        ("a finished pod and a spare one", |w| { other(w, "old", "web", "Failed"); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 2, 3); }, start, Pass, Passed, ""),
+        ("a starting pod elsewhere", |w| { other(w, "new", "web", "Pending"); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Warn, Exhausted, ""),
+        ("unreadable pods elsewhere", |w| w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3), |case| case.facts.other_pods = failed(FailureKind::Timeout), Unknown, ObservationFailed, "other-pods"),
+
+        ("terminating", |w| terminating(w, 599, "Running"), start, Pass, Passed, ""),
+        ("stuck", |w| terminating(w, 600, "Running"), start, Block, PodStuckTerminating, "shop/web-a has been terminating for 10m (finalizers example.org/report)"),
+        ("stuck and finished", |w| terminating(w, 777_600, "Failed"), start, Warn, PodStuckTerminating, "shop/web-a"),
+        ("stuck and finished, with kured", |w| { terminating(w, 777_600, "Failed"); w.of(DaemonSets).push(kured_daemon_set()); }, start, Block, PodStuckTerminating, "kured's drain"),
+
+        ("Rook's blocking budget", |w| rook(w, budget("osd-host", 2, 2, 2)), start, Block, RookBlocksDrain, "shop/osd-host"),
+        ("an OSD is down elsewhere", |w| rook(w, budget("osd", 5, 5, 6)), start, Block, RookBlocksDrain, "shop/osd"),
+        ("two OSDs of a healthy Ceph", |w| { rook(w, budget("osd", 5, 6, 6)); other(w, "rook", "rook-ceph-operator", "Running"); }, start, Pass, Passed, ""),
+        ("two OSDs without Rook", |w| rook(w, budget("osd", 5, 6, 6)), start, Block, OperatorCannotMovePod, "rook-ceph-operator has no pod"),
+        ("a user's budget over a Rook pod", |w| single(w, ("rook_cluster", "shop"), budget("web", 1, 1, 1)), start, Block, Permanent, ""),
+        ("a Zalando leader", |w| zalando(w, "Running", "Running"), start, Warn, Exhausted, "switches over"),
+        ("without its operator", |w| zalando(w, "Pending", "Running"), start, Block, OperatorCannotMovePod, "operators/operator is not Ready"),
+        ("without a standby", |w| zalando(w, "Running", "Pending"), start, Block, OperatorCannotMovePod, "no Ready standby"),
+        ("Strimzi", |w| { strimzi(w); other(w, "cleaner", "strimzi-drain-cleaner", "Running"); }, start, Warn, Exhausted, ""),
+        ("without Drain Cleaner", strimzi, start, Block, OperatorCannotMovePod, "strimzi-drain-cleaner has no pod"),
+    ];
+    TABLE.check(rows);
+}
+
+#[test]
+fn lists_other_pods_only_where_they_matter() {
+    let related = |world: &mut World| super::related_pods(&world.case().facts).collect::<Vec<_>>();
+    let mut world = world();
+    assert_eq!(related(&mut world), []);
+    zalando(&mut world, "Running", "Running");
+    for (namespace, labels) in [("", "name=postgres-operator"), ("shop", "")] {
+        assert!(related(&mut world).contains(&(namespace.to_owned(), labels.to_owned())), "{namespace} {labels}");
+    }
 }

@@ -7,11 +7,6 @@ use crate::drain::{DrainInput, DrainView};
 use crate::facts::Pod;
 use crate::gates::{Draft, GateInput};
 
-/// The sources that [`classify_pods`] needs. The pods' workloads are omitted, because listing all ReplicaSets on every
-/// poll is too expensive for a warning. `maint plan` does read them.
-pub(crate) const READS: &[SourceId] =
-    &[SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::DaemonSets];
-
 /// Classifies the target's pods, except maint's own action pods. Returns `None` and adds an unknown to the draft if
 /// they are unreadable.
 pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<DrainView<'a>> {

@@ -42,7 +42,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
                 let matching = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
                 matching.map(|pod| (pod.metadata.namespace.clone(), labels.to_string()))
             });
-            found.collect()
+            found.chain(crate::gates::disruption_budgets::related_pods(facts)).collect()
         }
         SourceId::WebhookEndpoints => {
             let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();

@@ -1,0 +1,236 @@
+//! Predicts how each budget affects the drain of a node, and suggests a remedy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::{EvictionCheck, Refusal, check_eviction, operator_of, refusal};
+use crate::drain::operator::{self, Operator};
+use crate::drain::view::{DrainView, PodEntry};
+use crate::facts::{Pod, PodDisruptionBudget};
+use crate::text::count;
+
+crate::api::names! {
+    /// How a budget affects a drain.
+    BudgetVerdict, "verdict", {
+        /// It allows no eviction until it or its workload is changed.
+        Permanent = "permanent",
+        /// It currently allows no eviction.
+        Now = "now",
+        /// It allows a limited number of evictions at a time.
+        Waves = "waves",
+        /// It does not affect the drain.
+        Free = "free",
+    }
+}
+
+/// How one budget affects the drain of a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BudgetSummary {
+    /// Namespace of the budget.
+    pub namespace: String,
+    /// Name of the budget.
+    pub name: String,
+    /// The budget's effect on the drain.
+    pub verdict: BudgetVerdict,
+    /// The operator that relaxes the budget automatically, if known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operator: Option<Operator>,
+    /// The number of pods on the node whose eviction uses the budget.
+    pub pods: usize,
+    /// `status.disruptionsAllowed`
+    pub allowed: i64,
+    /// The number of eviction rounds needed, or `None` if the budget allows no eviction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rounds: Option<i64>,
+    /// An explanation of the verdict.
+    pub why: String,
+    /// The remedy, if one is needed.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub advice: String,
+}
+
+/// Summarizes every budget that covers a pod on the node, worst first.
+pub(in crate::drain) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
+    let mut covered: BTreeMap<(&str, &str), (&PodDisruptionBudget, Vec<&PodEntry<'_>>)> = BTreeMap::new();
+    for entry in view.to_evict() {
+        for budget in &entry.budgets {
+            let key = (budget.metadata.namespace.as_str(), budget.metadata.name.as_str());
+            covered.entry(key).or_insert((budget, Vec::new())).1.push(entry);
+        }
+    }
+    let mut found: Vec<BudgetSummary> =
+        covered.values().map(|(budget, entries)| summarize(view, budget, entries)).collect();
+    found.sort_by_key(|one| one.verdict);
+    found
+}
+
+/// Counts the pods whose eviction would use the budget, whether or not it currently allows one.
+fn count_budgeted(entries: &[&PodEntry<'_>]) -> usize {
+    entries
+        .iter()
+        .filter(|entry| !matches!(check_eviction(entry), EvictionCheck::Unrestricted | EvictionCheck::Unhealthy))
+        .count()
+}
+
+fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> BudgetSummary {
+    let pods = count_budgeted(entries);
+    let operator = operator_of(budget, entries);
+    let allowed = budget.disruptions_allowed;
+    let (verdict, why, advice) = if pods == 0 {
+        (BudgetVerdict::Free, "no pod on this node counts against it".to_owned(), String::new())
+    } else {
+        let expected = budget.expected_pods - count_leftovers(view, budget);
+        pinned_verdict(budget, entries, expected).unwrap_or_else(|| evaluate(budget, entries, operator, expected))
+    };
+    let rounds = match verdict {
+        BudgetVerdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
+        BudgetVerdict::Free => Some(0),
+        BudgetVerdict::Permanent | BudgetVerdict::Now => None,
+    };
+    #[cfg(test)]
+    assert!(!budget.metadata.name.is_empty(), "a budget has a name");
+    BudgetSummary {
+        namespace: budget.metadata.namespace.clone(),
+        name: budget.metadata.name.clone(),
+        verdict,
+        operator,
+        pods,
+        allowed,
+        rounds,
+        why,
+        advice,
+    }
+}
+
+/// Counts the pods that the budget expects although they never become healthy. A StatefulSet or an operator recreates
+/// such a pod in place, so it does not count.
+fn count_leftovers(view: &DrainView<'_>, budget: &PodDisruptionBudget) -> i64 {
+    if !budget.may_be_inflated() {
+        return 0;
+    }
+    let is_leftover = |pod: &&Pod| {
+        let is_recreated = pod.is_controlled_by("StatefulSet") || Operator::of_pod(pod).is_some();
+        (pod.is_finished() || pod.is_terminating()) && !is_recreated && budget.covers(&pod.metadata)
+    };
+    let pods = view.entries.iter().map(|entry| entry.pod).chain(view.facts.other_pods.good());
+    let names: BTreeSet<&str> = pods.filter(is_leftover).map(|pod| pod.metadata.name.as_str()).collect();
+    i64::try_from(names.len()).unwrap_or_default()
+}
+
+/// A pinned pod uses up its disruption until the node is uncordoned, so the budget must allow all of them at once.
+fn pinned_verdict(
+    budget: &PodDisruptionBudget,
+    entries: &[&PodEntry<'_>],
+    expected: i64,
+) -> Option<(BudgetVerdict, String, String)> {
+    // Rook removes the budget from a failure domain once its first OSD is down.
+    let pinned: Vec<&PodEntry<'_>> =
+        entries.iter().copied().filter(|entry| entry.pinned && !Operator::is_osd(entry.pod)).collect();
+    let (number, limit) = (i64::try_from(pinned.len()).ok()?, expected - budget.desired_healthy);
+    (budget.is_observed() && (1..number).contains(&limit) && count_budgeted(&pinned) > 0).then(|| {
+        let names: Vec<&str> = pinned.iter().map(|entry| entry.pod.metadata.name.as_str()).collect();
+        let why = format!(
+            "it allows {}, but {number} of its pods can run only on this node ({})",
+            count(limit, "disruption"),
+            names.join(", ")
+        );
+        let advice = format!("move the pods and their volumes to different nodes, or allow {number} disruptions");
+        (BudgetVerdict::Permanent, why, advice)
+    })
+}
+
+/// `expected` is the number of the budget's pods that can be healthy.
+fn evaluate(
+    budget: &PodDisruptionBudget,
+    entries: &[&PodEntry<'_>],
+    operator: Option<Operator>,
+    expected: i64,
+) -> (BudgetVerdict, String, String) {
+    let (desired, healthy) = (budget.desired_healthy, budget.current_healthy);
+    let name = budget.metadata.full_name();
+    match refusal(budget, &name, operator) {
+        None => {
+            let pods = count_budgeted(entries);
+            let pods = count(pods, "pod");
+            (
+                BudgetVerdict::Waves,
+                format!("{pods} on this node, {} at a time", budget.disruptions_allowed),
+                String::new(),
+            )
+        }
+        Some(why @ Refusal::SyncFailedBefore(..)) => {
+            let advice = "maint checks it again after the disruption controller has synced it";
+            (BudgetVerdict::Now, why.detail(), advice.to_owned())
+        }
+        Some(why @ Refusal::SyncFailed(..)) => {
+            let advice = "the pods' owner has no scale subresource: use an integer minAvailable";
+            (BudgetVerdict::Permanent, why.detail(), advice.to_owned())
+        }
+        Some(Refusal::NoneAllowed { .. }) if expected > 0 && desired >= expected => match operator {
+            Some(one) => {
+                let primary = entries.iter().any(|entry| operator::is_primary(entry.pod));
+                let held = if primary {
+                    "it protects the primary until the switchover"
+                } else {
+                    "it currently protects all of its pods"
+                };
+                (BudgetVerdict::Now, format!("{held}; {one} relaxes it automatically"), one.advice().to_owned())
+            }
+            None => {
+                let leftovers = match budget.expected_pods - expected {
+                    0 => String::new(),
+                    number => format!(", not counting {}", count(number, "finished or terminating pod")),
+                };
+                let why = format!("it requires all of its pods ({expected}) to be healthy{leftovers}");
+                (BudgetVerdict::Permanent, why, remedy(budget, entries, expected))
+            }
+        },
+        Some(Refusal::NoneAllowed { .. }) if expected == 0 => {
+            (BudgetVerdict::Now, "it does not count any pods yet".to_owned(), String::new())
+        }
+        Some(Refusal::NoneAllowed { .. }) => {
+            let unready: Vec<String> = entries
+                .iter()
+                .filter(|entry| !entry.pod.has_ready_condition())
+                .map(|entry| entry.pod.metadata.full_name())
+                .collect();
+            let here = if unready.is_empty() {
+                String::new()
+            } else {
+                format!("; not Ready on this node: {}", unready.join(", "))
+            };
+            let away = expected.saturating_sub(healthy).max(0);
+            let why = format!("{away} of {expected} pods unhealthy, and it needs {desired} healthy{here}");
+            (BudgetVerdict::Now, why, "it allows evictions again when the pods recover".to_owned())
+        }
+        Some(other) => (BudgetVerdict::Now, other.detail(), String::new()),
+    }
+}
+
+/// Returns the remedy for a budget that never allows an eviction.
+fn remedy(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>], expected: i64) -> String {
+    if let Some(most) = &budget.max_unavailable {
+        return format!("maxUnavailable is {most}: set it to 1, or remove the budget during the maintenance");
+    }
+    let least = budget.min_available.as_deref().unwrap_or("?");
+    if expected == 1 {
+        let movable = entries.iter().filter(|entry| !entry.pinned && !entry.pod.is_terminating());
+        let restart = movable.map(|entry| entry.pod).find_map(restart_command);
+        let restart =
+            restart.map_or_else(String::new, |command| format!(", or move the pod after the cordon: {command}"));
+        return format!("scale the workload to 2, or set maxUnavailable: 1 (causes brief downtime){restart}");
+    }
+    format!("minAvailable is {least} with {expected} pods: set maxUnavailable: 1, or scale the workload up")
+}
+
+/// Returns the command that replaces the pod without an eviction.
+fn restart_command(pod: &Pod) -> Option<String> {
+    let workload = match (pod.deployment(), pod.controller.as_ref()?) {
+        (Some(name), _) => format!("deployment/{name}"),
+        (None, owner) if owner.kind == "StatefulSet" => format!("statefulset/{}", owner.name),
+        _ => return None,
+    };
+    Some(format!("kubectl -n {} rollout restart {workload}", pod.metadata.namespace))
+}

@@ -1,0 +1,112 @@
+//! Checks that the operator that is expected to relax a budget will do so.
+
+use crate::api::Reason;
+use crate::drain::{BudgetSummary, DrainView, Operator, PodEntry};
+use crate::facts::{Pod, PodDisruptionBudget};
+use crate::gates::GateInput;
+
+/// A component that must run for an operator to relax its budget.
+struct Component {
+    name: &'static str,
+    /// A label of its pods, besides the usual ones with its name.
+    label: Option<(&'static str, &'static str)>,
+}
+
+impl Component {
+    const fn named(name: &'static str) -> Self {
+        Self { name, label: None }
+    }
+
+    /// Each of these labels identifies its pods.
+    fn labels(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        ["app", "name", "app.kubernetes.io/name"].map(|key| (key, self.name)).into_iter().chain(self.label)
+    }
+
+    fn runs_in(&self, pod: &Pod) -> bool {
+        self.labels().any(|(key, value)| pod.metadata.labels.get(key).is_some_and(|found| found == value))
+    }
+}
+
+/// Longhorn and CloudNativePG are checked by their own gates.
+const COMPONENTS: &[(Operator, Component)] = &[
+    (Operator::Zalando, Component::named("postgres-operator")),
+    (Operator::Rook, Component::named("rook-ceph-operator")),
+    (Operator::Strimzi, Component::named("strimzi-drain-cleaner")),
+    (
+        Operator::Strimzi,
+        Component { name: "strimzi-cluster-operator", label: Some(("strimzi.io/kind", "cluster-operator")) },
+    ),
+    (Operator::KubeVirt, Component { name: "virt-controller", label: Some(("kubevirt.io", "virt-controller")) }),
+];
+
+fn components(operator: Operator) -> impl Iterator<Item = &'static Component> {
+    COMPONENTS.iter().filter(move |(of, _)| *of == operator).map(|(_, component)| component)
+}
+
+/// The namespaces and label selectors of the pods that [`obstacle`] needs for a budget that covers this pod.
+pub(super) fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String, String)> {
+    if !budget.requires_all() && !Operator::is_osd(pod) {
+        return Vec::new();
+    }
+    let Some(operator) = Operator::of_budget(budget).or_else(|| Operator::of_pod(pod)) else { return Vec::new() };
+    let labels = components(operator).flat_map(Component::labels);
+    let standbys = (operator == Operator::Zalando).then(|| (pod.metadata.namespace.clone(), String::new()));
+    labels.map(|(key, value)| (String::new(), format!("{key}={value}"))).chain(standbys).collect()
+}
+
+/// Returns why the budget's operator will not let its pods leave the target.
+pub(super) fn obstacle(
+    input: &GateInput<'_>,
+    view: &DrainView<'_>,
+    summary: &BudgetSummary,
+) -> Option<(Reason, String)> {
+    let operator = summary.operator?;
+    let is_it =
+        |one: &&&PodDisruptionBudget| one.metadata.namespace == summary.namespace && one.metadata.name == summary.name;
+    let (entry, budget) = view.to_evict().find_map(|entry| Some((entry, *entry.budgets.iter().find(is_it)?)))?;
+    // While OSDs are down or recovering, Rook sets `maxUnavailable: 0` on all other failure domains. A cordon does not
+    // change that (`reconcilePDBsForOSDs` in Rook's `clusterdisruption/osd.go`).
+    if operator == Operator::Rook && summary.allowed < 1 && budget.is_observed() {
+        let why = "Rook allows no OSD on this node to go down until Ceph has recovered elsewhere";
+        return Some((Reason::RookBlocksDrain, why.to_owned()));
+    }
+    let has_more_osds = operator == Operator::Rook && summary.rounds.is_some_and(|rounds| rounds > 1);
+    if !budget.requires_all() && !has_more_osds {
+        return None;
+    }
+    // The gate is already unknown if these pods are unreadable.
+    input.facts.other_pods.known()?;
+    let why = stopped_component(input, operator)
+        .or_else(|| if operator == Operator::Zalando { switchover_obstacle(input, view, entry) } else { None })?;
+    Some((Reason::OperatorCannotMovePod, format!("{operator} must move pod {}, but {why}", entry.pod.metadata.name)))
+}
+
+fn stopped_component(input: &GateInput<'_>, operator: Operator) -> Option<String> {
+    components(operator).find_map(|component| {
+        let pods: Vec<&Pod> = input.facts.other_pods.good().filter(|pod| component.runs_in(pod)).collect();
+        match pods.first() {
+            _ if pods.iter().any(|pod| pod.is_ready()) => None,
+            Some(pod) => Some(format!("pod {} is not Ready ({})", pod.metadata.full_name(), pod.not_ready_reason())),
+            // virt-operator restores a missing virt-controller.
+            None if operator == Operator::KubeVirt => None,
+            None => Some(format!("{} has no pod", component.name)),
+        }
+    })
+}
+
+/// Zalando's operator ignores the cordon of a node labeled `master=true` (`nodeIsReady`). It recreates a single
+/// instance, and otherwise needs a standby that runs on another node or can move there (`MigrateMasterPod`).
+fn switchover_obstacle(input: &GateInput<'_>, view: &DrainView<'_>, leader: &PodEntry<'_>) -> Option<String> {
+    let node = input.facts.nodes.good().find(|node| node.metadata.name == input.target)?;
+    if node.metadata.labels.get("master").is_some_and(|value| value == "true") {
+        return Some("it ignores the cordon of a node labeled master=true".to_owned());
+    }
+    let (leader, owner) = (&leader.pod.metadata, &leader.pod.controller);
+    let is_standby = |pod: &&Pod| {
+        pod.metadata.namespace == leader.namespace && pod.metadata.name != leader.name && pod.controller == *owner
+    };
+    let is_pinned = |pod: &Pod| view.entries.iter().any(|entry| entry.pinned && entry.pod.metadata == pod.metadata);
+    let standbys: Vec<&Pod> = input.facts.other_pods.good().filter(is_standby).collect();
+    let can_take_over = standbys.is_empty() || standbys.iter().any(|pod| pod.is_ready() && !is_pinned(pod));
+    (!can_take_over).then(|| "no Ready standby can run on another node".to_owned())
+}

@@ -1,0 +1,49 @@
+//! Finds pods that are stuck terminating, which a drain would wait for until its deadline.
+
+use crate::api::{Action, Evidence, Reason, Status};
+use crate::drain::{Disposition, DrainView, StayReason};
+use crate::facts::DaemonSet;
+use crate::gates::{Draft, GateInput};
+use crate::kured::{Flag, installations};
+use crate::text::duration;
+
+/// A pod counts as stuck this many seconds after the end of its grace period.
+const STUCK_SECONDS: i64 = 600;
+
+pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    for entry in &view.entries {
+        let Some(due) = entry.pod.metadata.deletion_timestamp else { continue };
+        let overdue = input.now.duration_since(due).as_secs();
+        if overdue < STUCK_SECONDS {
+            continue;
+        }
+        let (status, effect) = match entry.disposition {
+            Disposition::Evict(_) | Disposition::Unevictable(_) => (Status::Block, "the drain would wait for it"),
+            Disposition::Stays(StayReason::Finished) if kured_waits(input, overdue) => {
+                (Status::Block, "kured's drain would wait for it")
+            }
+            Disposition::Stays(StayReason::Finished) => (Status::Warn, "it has finished, so the drain ignores it"),
+            Disposition::Stays(_) => continue,
+        };
+        let cause = match entry.pod.finalizers.as_slice() {
+            [] => "its kubelet has not released it".to_owned(),
+            finalizers => format!("finalizers {}", finalizers.join(", ")),
+        };
+        let name = entry.pod.metadata.full_name();
+        let message = format!("pod {name} has been terminating for {} ({cause}); {effect}", duration(overdue));
+        let evidence = Evidence::new(format!("Pod {name}"), "metadata.deletionTimestamp", due.to_string(), "deleted");
+        draft.add(status, Reason::PodStuckTerminating, message, Some(due), vec![evidence]);
+    }
+}
+
+/// Whether kured drains the node and waits for a finished pod. It skips one only after `--skip-wait-for-delete-timeout`
+/// (`skipDeletedFilter` in kubectl's `drain/filters.go`).
+fn kured_waits(input: &GateInput<'_>, overdue: i64) -> bool {
+    let action = input.run.and_then(|run| run.action);
+    let daemon_sets: Vec<&DaemonSet> = input.facts.daemon_sets.good().collect();
+    let skips = |limit: i64| (1..overdue).contains(&limit);
+    action.is_none_or(|action| action == Action::Kured)
+        && installations(&daemon_sets)
+            .iter()
+            .any(|one| !one.template.int(Flag::SkipWaitForDeleteTimeout).is_ok_and(skips))
+}
