@@ -5,7 +5,7 @@
 //! without it and reads the budgets again.
 //!
 //! Budgets are checked in the API server's own order before an eviction is sent, so evictions that would be refused are
-//! not sent. A pod is not evicted if its state cannot be read or parsed.
+//! not sent, except to operators that wait for one. A pod is not evicted if its state cannot be read or parsed.
 
 mod budgets;
 mod classify;

@@ -12,6 +12,9 @@ pub use summary::{BudgetSummary, BudgetVerdict};
 /// The API server refuses evictions if `status.disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
 const MAX_DISRUPTED_PODS: usize = 2000;
 
+/// The remedy for pods that a budget holds although they are not Ready.
+const ALLOW_UNHEALTHY: &str = "set unhealthyPodEvictionPolicy: AlwaysAllow to evict pods that are not Ready";
+
 /// The API server's predicted response to an eviction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EvictionCheck {
@@ -50,6 +53,8 @@ pub enum Refusal {
         healthy: i64,
         /// The operator that relaxes the budget, if the budget requires all of its pods to be healthy.
         operator: Option<Operator>,
+        /// Whether `unhealthyPodEvictionPolicy: AlwaysAllow` would allow the eviction.
+        unready: bool,
     },
     /// The allowed disruptions were used in this step or just before it.
     Spent(String),
@@ -87,8 +92,12 @@ impl Refusal {
             Self::UnknownPolicy(_, policy) => {
                 format!("it has the unknown unhealthyPodEvictionPolicy `{policy}`")
             }
-            Self::NoneAllowed { desired, healthy, operator, .. } => {
-                let lifted = operator.map_or_else(String::new, |one| format!("; {one} relaxes it automatically"));
+            Self::NoneAllowed { desired, healthy, operator, unready, .. } => {
+                let lifted = match operator {
+                    Some(one) => format!("; {one} relaxes it automatically"),
+                    None if *unready => format!("; {ALLOW_UNHEALTHY}"),
+                    None => String::new(),
+                };
                 format!("it needs {} and has {healthy}{lifted}", crate::text::count(*desired, "healthy pod"))
             }
             Self::Spent(_) => String::new(),
@@ -130,7 +139,7 @@ pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
             }
         }
     }
-    match refusal(budget, &name, operator_of(budget, &[entry])) {
+    match refusal(budget, &name, operator_of(budget, &[entry]), !pod.has_ready_condition()) {
         Some(why) => EvictionCheck::Refused(why),
         None => EvictionCheck::UsesBudget,
     }
@@ -143,7 +152,7 @@ fn operator_of(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> Optio
 }
 
 /// Returns why a budget allows no eviction.
-fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>) -> Option<Refusal> {
+fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>, unready: bool) -> Option<Refusal> {
     if !budget.is_observed() {
         return Some(match budget.sync_failure() {
             Some(message) if budget.is_failure_current() => Refusal::SyncFailed(name.to_owned(), message.to_owned()),
@@ -163,7 +172,7 @@ fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>)
     let (desired, healthy) = (budget.desired_healthy, budget.current_healthy);
     // A budget that merely lacks healthy pods waits for them, regardless of its operator.
     let operator = operator.filter(|_| budget.requires_all());
-    Some(Refusal::NoneAllowed { budget: name.to_owned(), desired, healthy, operator })
+    Some(Refusal::NoneAllowed { budget: name.to_owned(), desired, healthy, operator, unready })
 }
 
 #[cfg(test)]

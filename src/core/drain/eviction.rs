@@ -47,6 +47,8 @@ pub struct PodOrigin {
     /// `metadata.creationTimestamp` of the controller's newest pod on the node. Pods created later are replacements.
     /// Both times come from the API server's clock.
     pub newest: Timestamp,
+    /// How often the evicted pod had already come back to the node.
+    pub returns: usize,
 }
 
 /// An eviction and its response.

@@ -180,30 +180,44 @@ impl EvictionHistory {
         }
     }
 
-    /// If this pod replaces evicted pods and is still in backoff, returns the number of those pods and the end of the
-    /// backoff.
+    /// Returns the accepted evictions of the pods that this pod replaces.
     ///
-    /// A replacement has the name of an evicted pod, or was created by the same controller after the eviction. Its
-    /// predecessors affect nothing else.
-    pub(super) fn replacement_backoff(&self, pod: &Pod, now: Timestamp) -> Option<(u32, Timestamp)> {
+    /// A replacement has the name of an evicted pod, or was created by the same controller after the eviction.
+    fn predecessors<'h>(&'h self, pod: &'h Pod) -> impl Iterator<Item = &'h EvictionResult> {
         let metadata = &pod.metadata;
         let controller = pod.controller.as_ref().map(|owner| owner.uid.as_str()).filter(|uid| !uid.is_empty());
-        let before = |record: &&LastResponse| {
-            let EvictionResult { eviction, response, .. } = &record.result;
+        self.pods.values().map(|record| &record.result).filter(move |EvictionResult { eviction, response, .. }| {
             let named = (&eviction.namespace, &eviction.name) == (&metadata.namespace, &metadata.name);
             let replaces = |origin: &PodOrigin| {
                 controller == Some(origin.controller.as_str()) && metadata.created.is_some_and(|at| at > origin.newest)
             };
             let in_its_place = named || eviction.origin.as_ref().is_some_and(replaces);
             in_its_place && eviction.uid != metadata.uid && *response == EvictionResponse::Accepted
-        };
-        let (times, last) = self
-            .pods
-            .values()
-            .filter(before)
-            .fold((0, None), |(times, last), record| (times + 1, last.max(Some(record.result.at))));
+        })
+    }
+
+    /// Returns how often the pod has come back to the node after an eviction.
+    pub(super) fn returns(&self, pod: &Pod) -> usize {
+        let by_name = self.predecessors(pod).filter(|one| one.eviction.name == pod.metadata.name).count();
+        let origins = self.predecessors(pod).filter_map(|one| one.eviction.origin.as_ref());
+        origins.map(|origin| origin.returns + 1).fold(by_name, usize::max)
+    }
+
+    /// If this pod replaces evicted pods and is still in backoff, returns the number of those pods and the end of the
+    /// backoff.
+    pub(super) fn replacement_backoff(&self, pod: &Pod, now: Timestamp) -> Option<(u32, Timestamp)> {
+        let (times, last) =
+            self.predecessors(pod).fold((0, None), |(times, last), one| (times + 1, last.max(Some(one.at))));
         let until = last? + delay(RESCHEDULED, times);
         (now < until).then_some((times, until))
+    }
+
+    /// Whether an eviction that only signals the pod's operator is due. It is repeated like one that a webhook denied.
+    pub(super) fn is_signal_due(&self, uid: &str, now: Timestamp) -> bool {
+        self.pods.get(uid).is_none_or(|record| {
+            let is_refused = matches!(record.result.response, EvictionResponse::RefusedByBudget { .. });
+            !is_refused || now >= record.result.at + delay(WEBHOOK, record.times)
+        })
     }
 
     /// Returns the end of the backoff for all evictions, if the API server is throttling.

@@ -8,17 +8,20 @@ use super::budgets::{EvictionCheck, Refusal, check_eviction};
 use super::classify::Disposition;
 use super::eviction::{Eviction, EvictionQueue, PodOrigin};
 use super::history::EvictionHistory;
-use super::operator::database_cluster;
+use super::operator::{Operator, database_cluster};
 use super::triggers::DrainTriggers;
 use super::view::{DrainView, PodEntry, StatefulSetLookup};
 use super::wait::{BlockedBy, WaitReason, WaitingPod};
-use super::waves::Wave;
+use super::waves::{Wave, WaveKind};
 use crate::config::Then;
 use crate::facts::Pod;
 use crate::mutant;
 
 /// Seconds after its grace period ends at which a pod counts as stuck.
 const STUCK_SECONDS: i64 = 60;
+
+/// A pod that has come back to the node this often is not evicted again.
+const MAX_RETURNS: usize = 2;
 
 /// The maximum number of evictions in one step. The sender keeps far fewer in flight, and sends each queue
 /// sequentially.
@@ -62,7 +65,7 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
             Eligibility::Waiting(why) => why,
             Eligibility::Eligible(entry, check) => {
                 let behind = active_wave.filter(|active_wave| entry.wave().is_some_and(|wave| wave > *active_wave));
-                match behind {
+                match behind.or_else(|| first_client_wave(entry, &to_evict)) {
                     Some(first) => WaitReason::Wave { first },
                     None if found.fatal.is_some() => WaitReason::Queued,
                     None => match queues.take(entry, &check) {
@@ -135,11 +138,20 @@ fn eligibility<'v, 'a>(
     if let Some(why) = history.pod_wait(uid(entry), view.pods_at, now) {
         return Eligibility::Waiting(why);
     }
+    let tolerates_cordon = pod.placement.tolerates_cordon;
+    if history.returns(pod) >= MAX_RETURNS {
+        return Eligibility::Waiting(WaitReason::KeepsReturning { tolerates_cordon });
+    }
     if let Some((times, until)) = history.replacement_backoff(pod, now) {
-        let tolerates_cordon = pod.placement.tolerates_cordon;
         return Eligibility::Waiting(WaitReason::Rescheduled { times, tolerates_cordon, until });
     }
     let check = check_eviction(entry);
+    if let EvictionCheck::Refused(Refusal::NoneAllowed { operator: Some(operator), .. }) = &check
+        && operator.moves_on_eviction()
+        && history.is_signal_due(uid(entry), now)
+    {
+        return Eligibility::Eligible(entry, check);
+    }
     if let EvictionCheck::Refused(why) = check {
         if let Refusal::NoneAllowed { budget, .. } = &why
             && let Some((replacement, message)) = view.unschedulable_sibling(pod)
@@ -188,6 +200,14 @@ fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> O
         (None, last) => last,
         (first, _) => first,
     }
+}
+
+/// For a storage pod, returns the first earlier wave that still has a pod, even one that a budget holds. The storage
+/// system's own pods do not count, because their budgets can wait for this pod.
+fn first_client_wave(entry: &PodEntry<'_>, to_evict: &[&PodEntry<'_>]) -> Option<Wave> {
+    let storage = entry.wave().filter(|wave| wave.kind == WaveKind::Storage)?;
+    let clients = to_evict.iter().filter(|other| !matches!(other.operator, Some(Operator::Longhorn | Operator::Rook)));
+    clients.filter_map(|other| other.wave()).filter(|wave| wave.kind != WaveKind::Storage && *wave < storage).min()
 }
 
 /// The remaining capacity of each queue in this step.
@@ -271,7 +291,7 @@ impl<'v, 'a> Queues<'v, 'a> {
         let owner = entry.pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
         let of_it = |other: &&PodEntry<'_>| other.pod.controller.as_ref().is_some_and(|one| one.uid == owner.uid);
         let newest = self.view.entries.iter().filter(of_it).filter_map(|other| other.pod.metadata.created).max()?;
-        Some(PodOrigin { controller: owner.uid.clone(), newest })
+        Some(PodOrigin { controller: owner.uid.clone(), newest, returns: self.history.returns(entry.pod) })
     }
 
     /// Returns the `resourceVersion` of the queue's budget or StatefulSet, which must change before a waiting queue

@@ -68,6 +68,12 @@ impl Operator {
         }
     }
 
+    /// Whether the operator starts to move a pod only when its admission webhook sees an eviction. Webhooks run before
+    /// the budget is checked (KubeVirt's `docs/handling-eviction-requests.md`, Drain Cleaner's `ValidatingWebhook`).
+    pub(super) const fn moves_on_eviction(self) -> bool {
+        matches!(self, Self::KubeVirt | Self::Strimzi)
+    }
+
     /// Whether the pod is a Ceph OSD that Rook runs.
     #[must_use]
     pub fn is_osd(pod: &Pod) -> bool {

@@ -99,6 +99,11 @@ pub enum WaitReason {
         /// When the pod is evicted again.
         until: Timestamp,
     },
+    /// The pod has come back twice and is not evicted again.
+    KeepsReturning {
+        /// Whether the pod tolerates the cordon. Otherwise it was bound without the scheduler.
+        tolerates_cordon: bool,
+    },
     /// Pods of another database cluster are being evicted.
     Database {
         /// The other cluster.
@@ -170,7 +175,9 @@ impl WaitReason {
             Self::Unscheduled { blocked_by: BlockedBy::StatefulSet(name), .. } => {
                 format!("is blocked by StatefulSet {name}")
             }
-            Self::Rescheduled { .. } => "is on the node again after its eviction".to_owned(),
+            Self::Rescheduled { .. } | Self::KeepsReturning { .. } => {
+                "is on the node again after its eviction".to_owned()
+            }
             Self::Database { first } => format!("waits for database cluster {first}"),
             Self::Throttled { .. } => "is waiting because the API server is throttling requests".to_owned(),
             Self::NamespaceTerminating => "waits for its namespace to be deleted".to_owned(),
@@ -205,12 +212,10 @@ impl WaitReason {
             }
             Self::Rescheduled { times, tolerates_cordon, .. } => {
                 let count = if *times == 1 { "once".to_owned() } else { format!("{times} times") };
-                let why = if *tolerates_cordon {
-                    "it tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule"
-                } else {
-                    "it bypasses the scheduler"
-                };
-                format!("evicted {count}, and {why}")
+                format!("evicted {count}, and {}", return_cause(*tolerates_cordon))
+            }
+            Self::KeepsReturning { tolerates_cordon } => {
+                format!("it came back twice and is not evicted again; {}", return_cause(*tolerates_cordon))
             }
             _ => String::new(),
         }
@@ -225,6 +230,14 @@ impl WaitReason {
             | Self::Failed { until, .. } => Some(*until),
             _ => None,
         }
+    }
+}
+
+const fn return_cause(tolerates_cordon: bool) -> &'static str {
+    if tolerates_cordon {
+        "it tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule"
+    } else {
+        "it bypasses the scheduler"
     }
 }
 

@@ -8,6 +8,7 @@ use crate::facts::Pod;
 
 crate::api::names! {
     /// A wave of a drain. The next wave starts when the previous one is empty or is blocked only by budgets.
+    /// Storage also waits for pods that a budget blocks.
     WaveKind, "wave", {
         /// All pods that belong to no other wave. Lower priorities are evicted first.
         Ordinary = "ordinary",

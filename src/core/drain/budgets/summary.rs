@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{EvictionCheck, Refusal, check_eviction, operator_of, refusal};
+use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, operator_of, refusal};
 use crate::drain::operator::{self, Operator};
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Pod, PodDisruptionBudget};
@@ -150,7 +150,10 @@ fn evaluate(
 ) -> (BudgetVerdict, String, String) {
     let (desired, healthy) = (budget.desired_healthy, budget.current_healthy);
     let name = budget.metadata.full_name();
-    match refusal(budget, &name, operator) {
+    let ready: Vec<&PodEntry<'_>> = entries.iter().copied().filter(|entry| entry.pod.has_ready_condition()).collect();
+    let only_unready = count_budgeted(&ready) == 0;
+    let or_policy = |advice: String| if only_unready { ALLOW_UNHEALTHY.to_owned() } else { advice };
+    match refusal(budget, &name, operator, only_unready) {
         None => {
             let pods = count_budgeted(entries);
             let pods = count(pods, "pod");
@@ -184,7 +187,7 @@ fn evaluate(
                     number => format!(", not counting {}", count(number, "finished or terminating pod")),
                 };
                 let why = format!("it requires all of its pods ({expected}) to be healthy{leftovers}");
-                (BudgetVerdict::Permanent, why, remedy(budget, entries, expected))
+                (BudgetVerdict::Permanent, why, or_policy(remedy(budget, entries, expected)))
             }
         },
         Some(Refusal::NoneAllowed { .. }) if expected == 0 => {
@@ -203,7 +206,7 @@ fn evaluate(
             };
             let away = expected.saturating_sub(healthy).max(0);
             let why = format!("{away} of {expected} pods unhealthy, and it needs {desired} healthy{here}");
-            (BudgetVerdict::Now, why, "it allows evictions again when the pods recover".to_owned())
+            (BudgetVerdict::Now, why, or_policy("it allows evictions again when the pods recover".to_owned()))
         }
         Some(other) => (BudgetVerdict::Now, other.detail(), String::new()),
     }

@@ -135,13 +135,15 @@ fn checks_budgets_in_the_api_servers_order() {
             "not Ready, too few are healthy",
             unready(),
             one(status(0, 1, 2, 3)),
-            "no: is blocked by budget shop/web: it needs 2 healthy pods and has 1",
+            "no: is blocked by budget shop/web: it needs 2 healthy pods and has 1; set unhealthyPodEvictionPolicy: \
+             AlwaysAllow to evict pods that are not Ready",
         ),
         (
             "not Ready, none is wanted",
             unready(),
             one(status(0, 0, 0, 3)),
-            "no: is blocked by budget shop/web: it needs 0 healthy pods and has 0",
+            "no: is blocked by budget shop/web: it needs 0 healthy pods and has 0; set unhealthyPodEvictionPolicy: \
+             AlwaysAllow to evict pods that are not Ready",
         ),
         ("not Ready, always", unready(), one(with(status(0, 0, 2, 3), policy("AlwaysAllow"))), "unhealthy"),
         ("Ready, always", json!({}), one(with(none(), policy("AlwaysAllow"))), blocked),
@@ -280,6 +282,13 @@ fn each_budget_has_a_verdict_and_a_remedy() {
             one(status(0, 1, 2, 3)),
             "now (-): 2 of 3 pods unhealthy, and it needs 2 healthy; not Ready on this node: shop/web-1 | it \
              allows evictions again when the pods recover",
+        ),
+        (
+            "only an unhealthy pod is held",
+            vec![pod_document("web-1", unready())],
+            one(status(0, 1, 2, 3)),
+            "now (-): 2 of 3 pods unhealthy, and it needs 2 healthy; not Ready on this node: shop/web-1 | set \
+             unhealthyPodEvictionPolicy: AlwaysAllow to evict pods that are not Ready",
         ),
         ("counts none yet", web(1), one(status(0, 0, 0, 0)), "now (-): it does not count any pods yet | "),
         (
