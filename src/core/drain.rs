@@ -10,6 +10,7 @@
 mod budgets;
 mod classify;
 mod eviction;
+mod guard;
 mod history;
 mod next;
 mod operator;
@@ -30,6 +31,7 @@ mod testing;
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
 pub use classify::{Disposition, StayReason, UnevictableReason};
 pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult, PodOrigin};
+pub use guard::{failing_sibling, guarded_namespaces};
 pub use history::EvictionHistory;
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
 pub use operator::Operator;

@@ -190,6 +190,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         let mut facts = Facts::default();
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: true };
         self.lists(&wanted.sources, filter, &mut facts).await;
+        self.follow_up(&wanted.sources, &mut facts).await;
         facts
     }
 }

@@ -274,6 +274,8 @@ macro_rules! reason_table {
         DisruptionBudgetExhausted: Perhaps, "more Ready pods under the PodDisruptionBudget";
         /// Several pods of a StatefulSet without a budget can run only on the target.
         StatefulSetPinned: No, "the pods on different nodes, or a drain rule with force";
+        /// The last Ready replica of a workload is on the target, and its other replicas are failing.
+        LastReadyReplicaOnTarget: Perhaps, "a Ready replica on another node, or a drain rule with keep_last_replica = false";
         /// A pod on the target is still terminating long after its grace period.
         PodStuckTerminating: No, "the pod to be gone";
         /// Rook allows no OSD on the target to go down, because Ceph is degraded.

@@ -87,6 +87,8 @@ macro_rules! source_table {
         ControlPlanePods = "control-plane-pods", control_plane_pods: MirrorPod, CONTROL_PLANE, FollowUp, Required;
         /// The pods of the workloads that a run affects, on all nodes.
         WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Never;
+        /// Pods in the namespaces of workloads whose last Ready replica a drain keeps. Read only during a drain.
+        ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
         /// Network agent pods (Cilium, Calico, flannel and others) on all nodes.
         NetworkAgentPods = "network-agent-pods", network_agent_pods: Pod, NETWORK_AGENTS, Dependent, Required;
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.

@@ -39,6 +39,13 @@ pub struct DrainRule {
     /// Ready. PodDisruptionBudgets still apply.
     #[serde(default)]
     pub force: bool,
+    /// Keeps a workload's last Ready pod until a replacement is Ready, and evicts DNS pods one at a time.
+    #[serde(default = "enabled")]
+    pub keep_last_replica: bool,
+}
+
+const fn enabled() -> bool {
+    true
 }
 
 crate::api::names! {

@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::budgets::{EvictionCheck, Refusal, check_eviction};
 use super::classify::Disposition;
 use super::eviction::{Eviction, EvictionQueue, PodOrigin};
+use super::guard;
 use super::history::EvictionHistory;
 use super::operator::{Operator, database_cluster};
 use super::triggers::DrainTriggers;
@@ -210,6 +211,15 @@ fn first_client_wave(entry: &PodEntry<'_>, to_evict: &[&PodEntry<'_>]) -> Option
     clients.filter_map(|other| other.wave()).filter(|wave| wave.kind != WaveKind::Storage && *wave < storage).min()
 }
 
+/// Whether the pod is terminating, or its eviction was sent and may have succeeded.
+fn is_leaving(entry: &PodEntry<'_>, view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp) -> bool {
+    let uid = uid(entry);
+    entry.pod.is_terminating()
+        || matches!(history.pod_wait(uid, view.pods_at, now), Some(WaitReason::Accepted))
+        || history.is_in_flight(uid)
+        || history.may_be_evicted(uid, view.pods_at)
+}
+
 /// The remaining capacity of each queue in this step.
 struct Queues<'v, 'a> {
     view: &'v DrainView<'a>,
@@ -224,19 +234,15 @@ struct Queues<'v, 'a> {
     moving_sets: BTreeSet<EvictionQueue>,
     /// The database cluster with a pod that is terminating or is evicted in this step.
     moving_database: Option<String>,
+    /// Whether a DNS pod is terminating or is evicted in this step.
+    moving_dns: bool,
+    now: Timestamp,
 }
 
 impl<'v, 'a> Queues<'v, 'a> {
     fn new(view: &'v DrainView<'a>, history: &'v EvictionHistory, now: Timestamp) -> Self {
-        let moves = |entry: &&PodEntry<'_>| {
-            let accepted = matches!(history.pod_wait(uid(entry), view.pods_at, now), Some(WaitReason::Accepted));
-            let uid = uid(entry);
-            entry.pod.is_terminating()
-                || accepted
-                || history.is_in_flight(uid)
-                || history.may_be_evicted(uid, view.pods_at)
-        };
-        let moving: Vec<&PodEntry<'_>> = view.to_evict().filter(moves).collect();
+        let moving: Vec<&PodEntry<'_>> =
+            view.to_evict().filter(|entry| is_leaving(entry, view, history, now)).collect();
         Self {
             view,
             history,
@@ -246,6 +252,8 @@ impl<'v, 'a> Queues<'v, 'a> {
             allowed: BTreeMap::new(),
             moving_sets: moving.iter().map(|entry| entry.queue.clone()).collect(),
             moving_database: moving.iter().find_map(|entry| database_cluster(entry.pod)),
+            moving_dns: moving.iter().any(|entry| entry.dns),
+            now,
         }
     }
 
@@ -255,6 +263,13 @@ impl<'v, 'a> Queues<'v, 'a> {
             return Err(WaitReason::Throttled { until });
         }
         self.check_stateful_set(entry)?;
+        if entry.dns && self.moving_dns {
+            return Err(WaitReason::Dns);
+        }
+        let leaves = |other: &PodEntry<'_>| is_leaving(other, self.view, self.history, self.now);
+        if let Some(why) = guard::wait(self.view, entry, leaves, self.now) {
+            return Err(why);
+        }
         let database = database_cluster(entry.pod);
         if let (Some(own), Some(first)) = (&database, &self.moving_database)
             && own != first
@@ -269,6 +284,7 @@ impl<'v, 'a> Queues<'v, 'a> {
         }
         self.sent.insert(entry.queue.clone());
         self.count += 1;
+        self.moving_dns |= entry.dns;
         if database.is_some() {
             self.moving_database = database;
         }

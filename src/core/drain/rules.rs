@@ -38,6 +38,8 @@ pub struct Treatment {
     pub grace_seconds: Option<i64>,
     /// Evict the pod even without a controller. Set by a rule or by the annotation `maint.dev/evict`.
     pub force: bool,
+    /// Whether the pod stays while it is the last Ready replica of its workload.
+    pub keep_last_replica: bool,
 }
 
 impl Treatment {
@@ -57,6 +59,7 @@ impl Treatment {
             order: rule.map_or(0, |rule| rule.order),
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
+            keep_last_replica: rule.is_none_or(|rule| rule.keep_last_replica),
         }
     }
 }

@@ -25,6 +25,10 @@ pub struct DrainTriggers {
     pub more: bool,
     /// A StatefulSet pod must be evicted. The StatefulSet's status is read first, because its budget could be removed.
     pub stateful_sets: bool,
+    /// A remaining pod could be the last Ready replica of its workload, so the other replicas must be read.
+    pub guarded: bool,
+    /// Such a pod is waiting for a replacement.
+    pub last_replica: bool,
 }
 
 impl DrainTriggers {
@@ -46,6 +50,8 @@ impl DrainTriggers {
                 continue;
             }
             triggers.all_leaving = false;
+            triggers.guarded |= entry.guarded;
+            triggers.last_replica |= matches!(why, WaitReason::LastReplica { .. });
             triggers.more |= matches!(why, WaitReason::Queued);
             if why.depends_on_budget() {
                 triggers.budgets.extend(entry.budgets.iter().map(|budget| budget.metadata.full_name()));
@@ -61,7 +67,7 @@ impl DrainTriggers {
             current_wave.is_some_and(|current_wave| entry.wave().is_none_or(|wave| wave <= current_wave))
         };
         let one_by_one = |entry: &&PodEntry<'_>| {
-            matches!(entry.queue, EvictionQueue::StatefulSet(_)) || database_cluster(entry.pod).is_some()
+            matches!(entry.queue, EvictionQueue::StatefulSet(_)) || entry.dns || database_cluster(entry.pod).is_some()
         };
         triggers.groups.push(leaving().filter(before).map(uid).collect());
         triggers.groups.extend(leaving().filter(one_by_one).map(|entry| BTreeSet::from([uid(entry)])));

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::classify::{DaemonSets, Disposition, classify};
 use super::eviction::EvictionQueue;
+use super::guard;
 use super::operator::Operator;
 use super::pinning::is_pinned;
 use super::rules::Treatment;
@@ -70,6 +71,10 @@ pub struct PodEntry<'a> {
     pub operator: Option<Operator>,
     /// The pod is evicted, and its replacement can run on no other node.
     pub pinned: bool,
+    /// The pod may have to stay as the last Ready replica of its workload.
+    pub guarded: bool,
+    /// The pod serves cluster DNS and is not evicted together with another one.
+    pub dns: bool,
 }
 
 impl PodEntry<'_> {
@@ -100,7 +105,11 @@ pub(super) enum StatefulSetLookup<'a> {
 }
 
 /// Returns a list and its observation time, if it was read successfully and is not stale.
-fn current<T>(listed: &Listed<T>, now: Timestamp, max_age_seconds: i64) -> Result<(&Vec<Item<T>>, Timestamp), String> {
+pub(super) fn current<T>(
+    listed: &Listed<T>,
+    now: Timestamp,
+    max_age_seconds: i64,
+) -> Result<(&Vec<Item<T>>, Timestamp), String> {
     match listed {
         Observation::Known { value, at } => {
             let age = now.duration_since(*at).as_secs();
@@ -148,6 +157,11 @@ impl<'a> Workloads<'a> {
         let Some(owner) = built_in else { return StatefulSetLookup::Unknown };
         let found = sets.get(owner.uid.as_str()).copied();
         found.map_or(StatefulSetLookup::Deleted, StatefulSetLookup::Found)
+    }
+
+    /// Whether the ReplicaSets are known.
+    pub(super) const fn has_replica_sets(&self) -> bool {
+        self.replica_sets.is_some()
     }
 
     /// Returns the desired replica count of the pod's controller, if known.
@@ -246,6 +260,8 @@ impl<'a> DrainView<'a> {
             let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
             let is_evicted = matches!(disposition, Disposition::Evict(_)) && !pod.is_terminating();
             let pinned = is_evicted && is_pinned(pod, input.node, facts);
+            let guarded = guard::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
+            let dns = guard::is_dns(pod, &treatment, input.settings);
             entries.push(PodEntry {
                 pod,
                 disposition,
@@ -255,6 +271,8 @@ impl<'a> DrainView<'a> {
                 queue,
                 operator,
                 pinned,
+                guarded,
+                dns,
             });
         }
         entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));

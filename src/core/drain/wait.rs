@@ -81,6 +81,15 @@ pub enum WaitReason {
         /// What the pod is waiting for.
         why: String,
     },
+    /// The pod is the last Ready replica of a workload that no budget protects.
+    LastReplica {
+        /// Name of the Deployment or ReplicaSet.
+        workload: String,
+        /// Why no other replica counts.
+        why: String,
+    },
+    /// Another DNS pod is being evicted.
+    Dns,
     /// A replacement pod cannot be scheduled, so the budget or StatefulSet allows no further eviction.
     Unscheduled {
         /// What blocks the pod.
@@ -178,6 +187,8 @@ impl WaitReason {
             Self::Rescheduled { .. } | Self::KeepsReturning { .. } => {
                 "is on the node again after its eviction".to_owned()
             }
+            Self::LastReplica { workload, .. } => format!("is the last Ready replica of {workload}"),
+            Self::Dns => "waits for another DNS pod to leave".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
             Self::Throttled { .. } => "is waiting because the API server is throttling requests".to_owned(),
             Self::NamespaceTerminating => "waits for its namespace to be deleted".to_owned(),
@@ -206,7 +217,7 @@ impl WaitReason {
             }
             Self::Budget(refusal) => refusal.detail(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
-            Self::StatefulSet { why, .. } => why.clone(),
+            Self::StatefulSet { why, .. } | Self::LastReplica { why, .. } => why.clone(),
             Self::Unscheduled { replacement, message, .. } => {
                 format!("its replacement {replacement} cannot be scheduled: {}", message.trim_end_matches('.'))
             }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::classify::{Disposition, StayReason};
+use super::guard::is_replaceable;
 use super::operator::{database_cluster, is_primary};
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
@@ -16,7 +17,7 @@ crate::api::names! {
     WarningKind, "drain warning", {
         /// A workload with one replica is unavailable until it runs elsewhere.
         SingleReplica = "single-replica",
-        /// All replicas of a workload are on this node.
+        /// All replicas of a workload are on this node, and the drain does not keep the last one.
         AllReplicasHere = "all-replicas-here",
         /// The pod can run only on this node, so it is down until the node returns.
         Pinned = "pinned",
@@ -158,7 +159,7 @@ fn kubelet_warning(view: &DrainView<'_>) -> Option<Warning> {
 /// (`AddOrUpdateDaemonPodTolerations` in Kubernetes), so a wave of them would never finish.
 fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     let describe = |entry: &PodEntry<'_>| {
-        let Treatment { then, source, order, grace_seconds, force } = &entry.treatment;
+        let Treatment { then, source, order, grace_seconds, force, .. } = &entry.treatment;
         let moves = *then == Then::WaitForCompletion || *order != 0 || grace_seconds.is_some() || *force;
         let TreatmentSource::Rule(rule) = source else { return None };
         if entry.disposition != Disposition::Stays(StayReason::DaemonSet) || *then == Then::Skip || !moves {
@@ -199,6 +200,9 @@ fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
             let remedy = scale_up_remedy(pod).unwrap_or_default();
             found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
         } else if count >= replicas && replicas > 1 {
+            if view.to_evict().any(|entry| entry.pod.controller == pod.controller && is_replaceable(view, entry)) {
+                continue;
+            }
             let message = format!("has all {replicas} replicas on this node");
             found.push(Warning::new(WarningKind::AllReplicasHere, object, message));
         }

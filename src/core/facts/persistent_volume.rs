@@ -16,6 +16,8 @@ pub struct PersistentVolume {
     pub nodes: Vec<LabelSelector>,
     /// `spec.csi.driver`
     pub csi_driver: Option<String>,
+    /// Whether `spec.accessModes` lets only one node mount it at a time.
+    pub exclusive: bool,
 }
 
 impl PersistentVolume {
@@ -57,6 +59,8 @@ impl Source for PersistentVolume {
         let nodes = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>()?;
         let csi_driver =
             spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
-        Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), claim, nodes, csi_driver })
+        let modes = spec.strings("accessModes")?;
+        let exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
+        Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), claim, nodes, csi_driver, exclusive })
     }
 }

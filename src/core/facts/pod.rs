@@ -109,6 +109,9 @@ impl Pod {
     /// The source for the pods of DaemonSets that lack Ready pods. [`crate::gates::follow_up`] narrows it.
     pub const DAEMONS: SourceSpec = SourceSpec { id: SourceId::DaemonPods, ..Self::OTHERS };
 
+    /// The source for the other replicas of the pods that a drain evicts. [`crate::gates::follow_up`] narrows it.
+    pub const REPLICAS: SourceSpec = SourceSpec { id: SourceId::ReplicaPods, ..Self::OTHERS };
+
     /// The source for network agent pods on all nodes.
     pub const NETWORK_AGENTS: SourceSpec = SourceSpec {
         id: SourceId::NetworkAgentPods,

@@ -6,6 +6,8 @@
 //! - A budget that is only exhausted right now warns, because the drain waits for it until its deadline. Budgets that
 //!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
 //! - A budget that an operator must relax blocks if the operator will not.
+//! - A workload's last Ready replica blocks if the others are failing. This uses only pods that are listed anyway; the
+//!   drain keeps the replica in any case.
 //! - A pod that is stuck terminating blocks if a drain would wait for it.
 //!
 //! Why: a node that can never be drained would be cordoned, partly drained and rolled back every night
@@ -18,7 +20,7 @@
 //! When unknown: pods, budgets or the volumes of pods that wait for each other could not be read.
 //!
 //! Runbook: `runbooks/DisruptionBudget*.md`, `StatefulSetPinned.md`, `PodStuckTerminating.md`, `RookBlocksDrain.md`,
-//! `OperatorCannotMovePod.md`
+//! `OperatorCannotMovePod.md`, `LastReadyReplicaOnTarget.md`
 
 mod operators;
 mod stuck;
@@ -31,7 +33,7 @@ use super::support::drain;
 use super::support::listing::{read_built_in, report_missing_field};
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
-use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry};
+use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry, failing_sibling};
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -50,6 +52,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::DisruptionBudgetPermanent,
         Reason::DisruptionBudgetExhausted,
         Reason::StatefulSetPinned,
+        Reason::LastReadyReplicaOnTarget,
         Reason::PodStuckTerminating,
         Reason::RookBlocksDrain,
         Reason::OperatorCannotMovePod,
@@ -93,8 +96,19 @@ fn check(input: &GateInput<'_>) -> Finding {
             draft.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
         }
     }
+    check_last_replicas(&mut draft, input, &view);
     stuck::check(&mut draft, input, &view);
     draft.finish(plan.verdict_line())
+}
+
+fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    for entry in view.to_evict() {
+        let Some(other) = failing_sibling(view, entry, input.now) else { continue };
+        let (name, cause) = (entry.pod.metadata.full_name(), other.not_ready_reason());
+        let message = format!("{name} is the last Ready replica, and pod {} is failing ({cause})", other.metadata.name);
+        let evidence = Evidence::new(format!("Pod {name}"), "Ready replicas on other nodes", "0", ">= 1");
+        draft.block(Reason::LastReadyReplicaOnTarget, message, evidence);
+    }
 }
 
 /// The namespaces and label selectors of the pods on other nodes that the gate needs.

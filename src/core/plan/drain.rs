@@ -113,10 +113,11 @@ pub(super) fn evict(run: &mut Run<'_>, next: Vec<Eviction>, awaits: DrainTrigger
     }
 }
 
-/// The poll interval. A watch reports deleted pods, but only polling shows eviction results and StatefulSet progress.
+/// The poll interval. A watch reports deleted pods, but only polling shows eviction results and Ready replacements.
 fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
     let any = |which: fn(&WaitReason) -> bool| waiting.iter().any(|one| which(&one.why));
-    let soon = any(|why| why.is_evicting() || matches!(why, WaitReason::StatefulSet { .. }));
+    let soon =
+        any(|why| why.is_evicting() || matches!(why, WaitReason::StatefulSet { .. } | WaitReason::LastReplica { .. }));
     if soon || (!watched && any(WaitReason::is_leaving)) {
         FAST_POLL_SECONDS
     } else if waiting.iter().all(|one| one.why.is_leaving()) {

@@ -38,6 +38,9 @@ pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> Req
     if awaits.stateful_sets {
         sources.insert(SourceId::StatefulSets);
     }
+    if awaits.last_replica {
+        sources.insert(SourceId::ReplicaPods);
+    }
     RequiredFacts { sources, node: record.spec.node_name.clone() }
 }
 
@@ -76,6 +79,10 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {
             // An unscheduled replacement explains why the next eviction is blocked.
             sources.insert(SourceId::UnscheduledPods);
+        }
+        if awaits.is_none_or(|awaits| awaits.guarded) {
+            // The last Ready replica of a workload stays until another one is Ready.
+            sources.extend([SourceId::ReplicaSets, SourceId::ReplicaPods]);
         }
         if record.status.as_ref().is_none_or(|status| status.drain.is_none()) {
             // Needed once, to report the workloads that will have no replica.

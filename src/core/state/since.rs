@@ -35,6 +35,7 @@ const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::DisruptionBudgetPermanent,
     Reason::DisruptionBudgetExhausted,
     Reason::StatefulSetPinned,
+    Reason::LastReadyReplicaOnTarget,
     Reason::PodStuckTerminating,
     Reason::RookBlocksDrain,
     Reason::OperatorCannotMovePod,

@@ -35,12 +35,14 @@ pub struct Cell {
     pub budgets: Budgets,
     /// How often each side drains.
     pub rounds: usize,
+    /// Whether maint keeps the last Ready replica. kubectl never does.
+    pub guarded: bool,
 }
 
 impl Cell {
     /// The cell that is measured on every commit.
     pub const fn per_commit() -> Self {
-        Self { pods: 110, seconds: "2", budgets: Budgets::None, rounds: 1 }
+        Self { pods: 110, seconds: "2", budgets: Budgets::None, rounds: 1, guarded: false }
     }
 
     /// All cells. Those with 2 s pods are drained three times.
@@ -48,9 +50,12 @@ impl Cell {
         let mut cells = vec![];
         for budgets in [Budgets::None, Budgets::One, Budgets::Ten] {
             for (seconds, rounds) in [("0.2", 1), ("2", 3), ("30", 1)] {
-                cells.extend([30, 110, 250].map(|pods| Self { pods, seconds, budgets, rounds }));
+                cells.extend([30, 110, 250].map(|pods| Self { pods, seconds, budgets, rounds, guarded: false }));
             }
         }
+        // The guard affects only workloads without a budget.
+        let free: Vec<Self> = cells.iter().copied().filter(|cell| cell.budgets == Budgets::None).collect();
+        cells.extend(free.into_iter().map(|cell| Self { guarded: true, ..cell }));
         cells
     }
 
@@ -61,7 +66,8 @@ impl Cell {
             Budgets::One => ".one_budget",
             Budgets::Ten => ".ten_budgets",
         };
-        format!("{}x{}{budgets}", self.pods, self.seconds)
+        let guarded = if self.guarded { ".guarded" } else { "" };
+        format!("{}x{}{budgets}{guarded}", self.pods, self.seconds)
     }
 
     /// Each cell has its own namespace, because the previous one may still be terminating.
@@ -91,6 +97,9 @@ impl Cell {
 
     /// The performance targets for this cell.
     pub fn targets(&self) -> Targets {
+        if self.guarded {
+            return Targets { faster: None, limit: None, requests: None };
+        }
         let compared = self.pods == 110 && self.seconds == "2" && self.budgets == Budgets::None;
         let pods = u32::try_from(self.pods).unwrap_or(u32::MAX);
         Targets {

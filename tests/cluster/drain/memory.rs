@@ -25,7 +25,7 @@ const GROWTH_LIMIT: f64 = 8.0;
 
 /// Drains 250 pods from a node in a cluster of 10,000 pods.
 pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
-    let cell = Cell { pods: 250, seconds: "2", budgets: Budgets::None, rounds: 1 };
+    let cell = Cell { pods: 250, seconds: "2", budgets: Budgets::None, rounds: 1, guarded: true };
     let _filler = Filler::create(&cluster, 10_000 - cell.pods).await?;
     let maint = service(&cluster).await?;
     let workload = Workload::create(&cluster, cell).await?;
@@ -47,7 +47,7 @@ pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
 
 /// Repeats a small drain and checks that memory use does not grow.
 pub async fn growth(cluster: Arc<Cluster>) -> Result<()> {
-    let cell = Cell { pods: 30, seconds: "0.2", budgets: Budgets::None, rounds: DRAINS };
+    let cell = Cell { pods: 30, seconds: "0.2", budgets: Budgets::None, rounds: DRAINS, guarded: true };
     let maint = service(&cluster).await?;
     let workload = Workload::create(&cluster, cell).await?;
     let id = leader_id(&maint).await?;

@@ -26,6 +26,9 @@ const WATCH_DELAY: f64 = 0.25;
 /// A scope that drains without a reboot.
 const SCOPE: &str = "node-work";
 
+/// Turns the last-replica guard off for the pods of cells without it.
+const UNGUARDED: &str = "[[drain.rules]]\nname = \"unguarded\"\npods = \"guarded=false\"\nkeep_last_replica = false\n";
+
 /// The client that drains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
@@ -86,7 +89,7 @@ fn is_within(entry: &Entry, from: f64, until: f64) -> bool {
 
 /// Starts the service with two replicas. Both sides use API server 1.
 pub async fn service(cluster: &Arc<Cluster>) -> Result<Maint> {
-    let scope = format!("[scopes.{SCOPE}]\nstrategy = \"drain\"\nreboots = false\n");
+    let scope = format!("[scopes.{SCOPE}]\nstrategy = \"drain\"\nreboots = false\n{UNGUARDED}");
     let mut maint = Maint::install_with(cluster, &RUN, &scope).await?;
     // Otherwise every run would keep retrying its notifications and distort later measurements.
     maint.drop_dead_receiver(&scope)?;
@@ -130,6 +133,12 @@ pub async fn drain(cluster: &Cluster, maint: &Maint, workload: &Workload, side: 
         log,
     };
     check(workload, &drained)?;
+    if side == Side::Maint && workload.cell.guarded {
+        let pods = || drained.timeline.pods.iter();
+        let last = pods().filter(|pod| pod.on_target).filter_map(|pod| pod.ending).reduce(f64::max);
+        let ready = pods().filter(|pod| !pod.on_target).filter_map(|pod| pod.ready).reduce(f64::min);
+        ensure!(ready.is_some() && ready <= last, "the last pod was evicted before a replacement was Ready");
+    }
     Ok(drained)
 }
 

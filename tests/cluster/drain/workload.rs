@@ -128,7 +128,8 @@ impl Workload {
     }
 
     async fn create_group(&self, group: &PodGroup) -> Result<()> {
-        let (namespace, labels) = (self.cell.namespace(), json!({ GROUP_LABEL: group.name }));
+        let (namespace, labels) =
+            (self.cell.namespace(), json!({ GROUP_LABEL: group.name, "guarded": self.cell.guarded.to_string() }));
         let set = json!({
             "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": { "name": group.name },
             "spec": { "replicas": group.replicas, "selector": { "matchLabels": labels }, "template": {

@@ -1,4 +1,5 @@
 # Three replicas without a budget. Once the ConfigMap is deleted, the running pods stay Ready and new ones cannot start.
+# They can run only on worker2, so the drain does not keep the last one.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: fragile, namespace: shop}

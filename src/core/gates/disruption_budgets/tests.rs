@@ -306,3 +306,19 @@ fn lists_other_pods_only_where_they_matter() {
         assert!(related(&mut world).contains(&(namespace.to_owned(), labels.to_owned())), "{namespace} {labels}");
     }
 }
+
+#[test]
+fn last_ready_replica_blocks_while_the_others_are_failing() {
+    fn with(world: &mut World, phase: &str, age: i64) {
+        world.of(PodDisruptionBudgets).clear();
+        world.of(TargetPods).truncate(1);
+        other(world, "web-c", "web", phase);
+        world.named(OtherPods, "web-c")["metadata"]["creationTimestamp"] = json!(ago(age));
+    }
+    let rows: [Row; 3] = [
+        ("failing", |w| with(w, "Pending", 600), start, Status::Block, Reason::LastReadyReplicaOnTarget, "web-c"),
+        ("starting", |w| with(w, "Pending", 599), start, Status::Pass, Reason::Passed, ""),
+        ("Ready", |w| with(w, "Running", 600), start, Status::Pass, Reason::Passed, ""),
+    ];
+    TABLE.check(&rows);
+}

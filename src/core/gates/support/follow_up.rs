@@ -56,6 +56,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::CnpgOperators if facts.cnpg_clusters.good().next().is_some() => {
             BTreeSet::from([(String::new(), "app.kubernetes.io/name=cloudnative-pg".to_owned())])
         }
+        SourceId::ReplicaPods => crate::drain::guarded_namespaces(facts, settings)
+            .map(|namespace| (namespace.clone(), String::new()))
+            .collect(),
         SourceId::DatabasePods => {
             settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect()
         }

@@ -188,6 +188,7 @@ impl Scene {
         facts.unscheduled_pods = pods(SourceId::UnscheduledPods);
         facts.own_pods = pods(SourceId::OwnPods);
         facts.workload_pods = pods(SourceId::WorkloadPods);
+        facts.replica_pods = pods(SourceId::WorkloadPods);
         facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready, Readiness::Ready]);
         if let Observation::Known { at, .. } = &mut facts.api_servers {
             *at = self.now;

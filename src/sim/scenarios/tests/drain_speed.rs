@@ -171,7 +171,12 @@ fn drain_is_fast_and_makes_few_extra_requests() {
         let scenario = Scenario {
             name: "pace",
             prepare: *prepare,
-            configure: |settings| settings.run.drain_timeout_seconds = 600,
+            configure: |settings| {
+                settings.run.drain_timeout_seconds = 600;
+                // The best possible duration assumes that no pod waits for a replacement without a budget.
+                let rule = json!({"name": "unguarded", "pods": "app=free", "keep_last_replica": false});
+                settings.drain.rules.push(serde_json::from_value(rule).expect("a rule"));
+            },
             script: |sim| {
                 Box::pin(async move {
                     sim.with(|world, _, _| world.settings().budget_lag = LAG);

@@ -1,0 +1,141 @@
+//! Keeps the last Ready replica of a workload that no budget protects until another replica is Ready elsewhere.
+//!
+//! Pods are counted directly, because a ReplicaSet's status lags behind evictions. StatefulSets need no guard: their
+//! pods already wait for each other.
+
+use jiff::Timestamp;
+
+use super::pinning::volumes_of;
+use super::rules::Treatment;
+use super::view::{DrainView, PodEntry, current};
+use super::wait::WaitReason;
+use crate::api::names::LABEL_DNS;
+use crate::config::{Settings, Then};
+use crate::facts::{Facts, Pod, PodDisruptionBudget};
+
+/// After this many seconds, an unschedulable replacement is taken to have no place on another node.
+const UNSCHEDULABLE_SECONDS: i64 = 120;
+/// After this many seconds, a replica that is not Ready is not expected to become Ready during a drain.
+const FAILING_SECONDS: i64 = 600;
+
+/// Whether the guard can apply to the pod, as far as the pod and its budgets show.
+pub(super) fn is_candidate<'b>(
+    pod: &Pod,
+    treatment: &Treatment,
+    mut budgets: impl Iterator<Item = &'b PodDisruptionBudget>,
+    settings: &Settings,
+) -> bool {
+    treatment.keep_last_replica
+        && treatment.then == Then::Evict
+        && pod.is_ready()
+        && pod.is_controlled_by("ReplicaSet")
+        && !pod.is_own(&settings.namespace)
+        && budgets.all(|budget| budget.desired_healthy == 0)
+}
+
+/// Whether the pod serves cluster DNS, so that it is not evicted together with another one.
+pub(super) fn is_dns(pod: &Pod, treatment: &Treatment, settings: &Settings) -> bool {
+    treatment.keep_last_replica
+        && pod.metadata.namespace == settings.coredns.namespace
+        && pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
+}
+
+/// The namespaces whose pods the guard needs. They can repeat.
+pub fn guarded_namespaces<'a>(facts: &'a Facts, settings: &'a Settings) -> impl Iterator<Item = &'a String> {
+    let guarded = facts.target_pods.good().filter(|pod| {
+        let budgets = facts.pod_disruption_budgets.good().filter(|budget| budget.covers(&pod.metadata));
+        is_candidate(pod, &Treatment::of(pod, &settings.drain), budgets, settings)
+    });
+    guarded.map(|pod| &pod.metadata.namespace)
+}
+
+/// The ReplicaSets of one Deployment count as one workload.
+fn is_same_workload(one: &Pod, other: &Pod) -> bool {
+    one.metadata.namespace == other.metadata.namespace
+        && (one.controller == other.controller || one.deployment().is_some_and(|name| other.deployment() == Some(name)))
+}
+
+/// Whether a replacement could become Ready while this pod runs. It could not mount a volume that this pod holds.
+pub(super) fn is_replaceable(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    entry.guarded && !entry.pinned && !volumes_of(entry.pod, view.facts).any(|volume| volume.exclusive)
+}
+
+/// The workload's pods among `pods` that are not on the node and are neither finished nor terminating.
+fn elsewhere<'p>(view: &DrainView<'_>, pod: &Pod, pods: impl Iterator<Item = &'p Pod>) -> Vec<&'p Pod> {
+    let is_active = |other: &Pod| !other.is_finished() && !other.is_terminating();
+    pods.filter(|other| {
+        other.node_name.as_deref() != Some(view.node) && is_active(other) && is_same_workload(pod, other)
+    })
+    .collect()
+}
+
+/// Returns the wait if the pod is the last Ready replica of its workload.
+///
+/// The pod that stays is the last in eviction order. That choice is the same in every step, even while evictions of
+/// earlier steps are still being sent.
+pub(super) fn wait(
+    view: &DrainView<'_>,
+    entry: &PodEntry<'_>,
+    is_leaving: impl Fn(&PodEntry<'_>) -> bool,
+    now: Timestamp,
+) -> Option<WaitReason> {
+    let pod = entry.pod;
+    let stays = |other: &&PodEntry<'_>| other.guarded && is_same_workload(pod, other.pod) && !is_leaving(other);
+    if !is_replaceable(view, entry) || view.entries.iter().rfind(stays)?.pod.metadata != pod.metadata {
+        return None;
+    }
+    let name = pod.deployment().or_else(|| pod.controller.as_ref().map(|owner| owner.name.as_str()))?;
+    let wait = |why: String| Some(WaitReason::LastReplica { workload: name.to_owned(), why });
+    if !view.workloads.has_replica_sets() {
+        return wait("cannot read ReplicaSets".to_owned());
+    }
+    if view.workloads.replicas(pod)? < 2 {
+        return None;
+    }
+    if let Err(why) = current(&view.facts.replica_pods, now, Pod::REPLICAS.max_age_seconds) {
+        return wait(format!("cannot read its other pods: {why}"));
+    }
+    let others = elsewhere(view, pod, view.facts.replica_pods.good());
+    // An earlier drain may be evicting the replicas on its cordoned node.
+    let is_drained = |other: &Pod| {
+        let is_its_node = |name: &String| other.node_name.as_ref() == Some(name);
+        let mut cordoned = view.facts.nodes.good().filter(|node| node.is_cordoned());
+        view.earlier_drain.is_some() && cordoned.any(|node| is_its_node(&node.metadata.name))
+    };
+    let has_no_place = |other: &&Pod| {
+        let is_old = |created: Timestamp| now.duration_since(created).as_secs() >= UNSCHEDULABLE_SECONDS;
+        other.unschedulable().is_some() && other.metadata.created.is_some_and(is_old)
+    };
+    if others.iter().any(|other| other.is_ready() && !is_drained(other)) {
+        return None;
+    }
+    match others.iter().filter(|other| !has_no_place(other)).min_by_key(|other| &other.metadata.name) {
+        Some(other) if other.is_ready() => {
+            wait(format!("the node of pod {} is also being drained", other.metadata.name))
+        }
+        Some(other) => wait(format!("pod {} is not Ready ({})", other.metadata.name, other.not_ready_reason())),
+        None if others.is_empty() => wait("no replacement exists yet".to_owned()),
+        None => None,
+    }
+}
+
+/// Returns a replica on another node that the drain would wait for in vain. That is the case if this pod is the
+/// workload's only one on the node, and all others have been failing for a long time.
+pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Timestamp) -> Option<&'a Pod> {
+    let pod = entry.pod;
+    let here = || view.to_evict().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
+    if !is_replaceable(view, entry) || here().count() > 1 {
+        return None;
+    }
+    let is_failing = |other: &&Pod| {
+        let ready = other.conditions.iter().find(|condition| condition.kind == "Ready");
+        let since = ready.and_then(|condition| condition.last_transition).or(other.metadata.created);
+        !other.is_ready() && since.is_some_and(|since| now.duration_since(since).as_secs() >= FAILING_SECONDS)
+    };
+    let others = elsewhere(view, pod, view.facts.other_pods.good());
+    let is_replica = |other: &&Pod| other.controller == pod.controller && other.node_name.is_some();
+    others.iter().copied().find(is_replica).filter(|_| others.iter().all(is_failing))
+}
+
+#[cfg(test)]
+mod tests;

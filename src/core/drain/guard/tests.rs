@@ -1,0 +1,131 @@
+//! Tests of the last-replica guard.
+
+use serde_json::{Value, json};
+
+use crate::drain::testing::{
+    Cluster, budget_document, merge, now, pod_document, settings, status, with_view, workload,
+};
+use crate::drain::{EvictionHistory, WaitReason, next_step};
+use crate::facts::{Facts, Listed, Observation, PersistentVolume, Source};
+
+const HELD: &str = "[] b is the last Ready replica of web";
+
+fn known<S: Source>(documents: &[Value]) -> Listed<S> {
+    Observation::Known { value: documents.iter().map(S::item).collect(), at: now() }
+}
+
+/// The facts for two desired replicas, with these pods on the node and on other nodes.
+fn facts(pods: Vec<Value>, others: &[Value]) -> Facts {
+    let cluster = Cluster { pods, replica_sets: vec![workload("web", 2, 2)], ..Cluster::default() };
+    Facts { replica_pods: known(others), ..cluster.facts(now()) }
+}
+
+fn decide(facts: &Facts, rules: &str, earlier_drain: Option<&str>) -> String {
+    with_view(facts, &settings(rules), now(), |view| {
+        let mut view = view.clone();
+        view.earlier_drain = earlier_drain.map(str::to_owned);
+        let step = next_step(&view, &EvictionHistory::default(), now());
+        let sent: Vec<&str> = step.send.iter().map(|one| one.name.as_str()).collect();
+        let waiting = step.waiting.iter().filter(|one| !one.why.is_leaving());
+        let is_held = step.waiting.iter().any(|one| matches!(one.why, WaitReason::LastReplica { .. }));
+        assert_eq!(step.triggers.last_replica, is_held);
+        format!("[{}] {}", sent.join(" "), waiting.map(|one| format!("{} {}", one.name, one.why)).collect::<String>())
+    })
+}
+
+fn web(name: &str) -> Value {
+    pod_document(name, json!({}))
+}
+
+fn replacement(over: Value) -> Value {
+    let mut pod = pod_document("c", json!({"spec": {"nodeName": "n2"}}));
+    merge(&mut pod, over);
+    pod
+}
+
+#[test]
+fn last_replica_waits_for_a_ready_replacement() {
+    let unscheduled = |created: &str| {
+        replacement(
+            json!({"metadata": {"creationTimestamp": created}, "spec": {"nodeName": null}, "status": {"phase": "Pending",
+            "conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]}}),
+        )
+    };
+    let rows = [
+        ("none", vec![], format!("{HELD}: no replacement exists yet")),
+        ("starting", vec![replacement(json!({"status": {"conditions": []}}))], format!("{HELD}: pod c is not Ready")),
+        ("terminating", vec![replacement(json!({"metadata": {"deletionTimestamp": now().to_string()}}))], HELD.into()),
+        ("another workload", vec![replacement(json!({"metadata": {"ownerReferences": []}}))], HELD.into()),
+        ("just found unschedulable", vec![unscheduled("2026-11-30T00:58:01Z")], HELD.into()),
+        ("no place for it", vec![unscheduled("2026-11-30T00:58:00Z")], "[b] ".into()),
+        ("Ready", vec![replacement(json!({}))], "[b] ".into()),
+    ];
+    for (row, others, expected) in rows {
+        let found = decide(&facts(vec![web("b")], &others), "", None);
+        assert!(found.starts_with(&expected), "{row}: {found}");
+    }
+}
+
+#[test]
+fn guard_applies_only_where_it_can_prevent_an_outage() {
+    type Row = (&'static str, fn(&mut Facts), &'static str);
+    fn edit(facts: &mut Facts, spec: &Value) {
+        facts.target_pods = known(&["a", "b"].map(|name| pod_document(name, json!({"spec": spec}))));
+    }
+    fn share(facts: &mut Facts, mode: &str) {
+        edit(facts, &json!({"volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}));
+        facts.persistent_volumes = known::<PersistentVolume>(&[json!({"metadata": {"name": "pv"},
+            "spec": {"accessModes": [mode], "claimRef": {"namespace": "shop", "name": "data"}}})]);
+    }
+    let rows: [Row; 9] = [
+        ("two replicas", |_| {}, "[a] b is the last"),
+        ("scaled to one", |f| f.replica_sets = known(&[workload("web", 1, 1)]), "[a b] "),
+        ("pinned", |f| edit(f, &json!({"nodeSelector": {"disk": "fast"}})), "[a b] "),
+        ("a volume for one node", |f| share(f, "ReadWriteOnce"), "[a b] "),
+        ("a volume for many nodes", |f| share(f, "ReadWriteMany"), "[a] b is the last"),
+        (
+            "a budget decides",
+            |f| f.pod_disruption_budgets = known(&[budget_document("web", status(2, 3, 1, 3))]),
+            "[a b] ",
+        ),
+        (
+            "a budget of nothing",
+            |f| f.pod_disruption_budgets = known(&[budget_document("web", status(2, 2, 0, 2))]),
+            "[a] ",
+        ),
+        ("unreadable ReplicaSets", |f| f.replica_sets = Observation::NotAsked, "[a] b is the last"),
+        ("unreadable pods", |f| f.replica_pods = Observation::NotAsked, "[a] b is the last"),
+    ];
+    for (row, change, expected) in rows {
+        let mut facts = facts(vec![web("a"), web("b")], &[]);
+        change(&mut facts);
+        let found = decide(&facts, "", None);
+        assert!(found.starts_with(expected), "{row}: {found}");
+    }
+    let off = "[[drain.rules]]\nname = \"off\"\nnamespaces = [\"shop\"]\nkeep_last_replica = false\n";
+    assert_eq!(decide(&facts(vec![web("a"), web("b")], &[]), off, None), "[a b] ");
+}
+
+#[test]
+fn replica_on_a_node_that_is_drained_first_does_not_count() {
+    let mut facts = facts(vec![web("b")], &[replacement(json!({}))]);
+    facts.nodes = known(&[
+        json!({"metadata": {"name": "n2"}, "spec": {"unschedulable": true}, "status": {"nodeInfo": {"bootID": "b"}}}),
+    ]);
+    assert_eq!(decide(&facts, "", None), "[b] ");
+    assert_eq!(decide(&facts, "", Some("n2")), format!("{HELD}: the node of pod c is also being drained"));
+}
+
+#[test]
+fn dns_pods_leave_one_at_a_time() {
+    let dns = |name: &str, mut over: Value| {
+        merge(&mut over, json!({"metadata": {"namespace": "kube-system", "labels": {"k8s-app": "kube-dns"}}}));
+        pod_document(name, over)
+    };
+    let others = [dns("c", json!({"spec": {"nodeName": "n2"}}))];
+    let ending = json!({"metadata": {"deletionTimestamp": now().to_string()}});
+    for (first, sent) in [(json!({}), "a"), (ending, "")] {
+        let found = decide(&facts(vec![dns("a", first), dns("b", json!({}))], &others), "", None);
+        assert_eq!(found, format!("[{sent}] b waits for another DNS pod to leave"));
+    }
+}
