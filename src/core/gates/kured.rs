@@ -71,7 +71,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         return draft.not_applicable(Reason::Passed, "this maintenance does not use kured");
     }
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
-    check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref().unwrap_or_default());
+    check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref());
     let mut summary = String::new();
     if let Some(pods) = required(&mut draft, SourceId::KuredPods, &input.facts.kured_pods) {
         for installation in &installations {
@@ -167,7 +167,7 @@ fn check_locks(
     input: &GateInput<'_>,
     draft: &mut Draft<'_>,
     daemon_sets: &[&DaemonSet],
-    maintenances: &[&Maintenance],
+    maintenances: Option<&[&Maintenance]>,
 ) {
     let places = match find_locks_in(daemon_sets) {
         LockLocations::Found(places) => places,
@@ -192,7 +192,7 @@ fn check_locks(
         }
         for entry in entries(place.text.as_deref()) {
             if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid)) {
-                let message = describe_other_maintenance(&object, &entry, uid, maintenances);
+                let message = describe_holder(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             }
@@ -247,6 +247,14 @@ fn entries(text: Option<&str>) -> Vec<Entry> {
 
 fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
     input.run.is_some_and(|run| run.maintenance_uid == uid)
+}
+
+/// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
+fn describe_holder(object: &str, entry: &Entry, uid: &str, maintenances: Option<&[&Maintenance]>) -> String {
+    maintenances.map_or_else(
+        || format!("another Maintenance holds kured's lock on {object} ({})", entry.node_id),
+        |maintenances| describe_other_maintenance(object, entry, uid, maintenances),
+    )
 }
 
 /// Describes a lock entry that belongs to another Maintenance.
@@ -331,11 +339,14 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
     draft.finish(format!("kured's lock is not held by {} or by another Maintenance", input.target))
 }
 
-fn check_leftover_entry(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, field: &str, entry: &Entry) {
+fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, object: &str, field: &str, entry: &Entry) {
     let evidence = Evidence::new(object, field, &entry.node_id, "free, or held by this run");
     let (reason, message) = match owner_of(entry) {
         Some(uid) if is_own(input, uid) => return,
-        Some(uid) => (Reason::KuredLockHeldByMaint, describe_other_maintenance(object, entry, uid, &[])),
+        Some(uid) => {
+            let maintenances = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances);
+            (Reason::KuredLockHeldByMaint, describe_holder(object, entry, uid, maintenances.as_deref()))
+        }
         None if entry.node_id == input.target => {
             let expired =
                 if entry.is_expired(input.now) { "; it has expired, so kured will not release it" } else { "" };

@@ -435,7 +435,17 @@ fn unattended_run_needs_a_request_from_kured() {
 #[test]
 fn settle_requires_the_lock_to_be_released() {
     use {Reason::*, Status::*};
-    let rows: [Row; 9] = [
+    let rows: [Row; 10] = [
+        (
+            "the entry of an existing Maintenance",
+            |w| {
+                lock(w, &maint_entry("u-3"));
+                *w.of(SourceId::Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
+            },
+            Block,
+            KuredLockHeldByMaint,
+            "Maintenance worker3-1 (node worker3, BackingOut) holds",
+        ),
         ("no lock at all", |_| {}, NotApplicable, NotInstalled, "no kured lock exists"),
         ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), Pass, Passed, "is not held by worker2"),
         ("this run's entry", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
