@@ -54,7 +54,7 @@ pub use deployment::Deployment;
 pub use endpoint_slice::{Endpoint, EndpointSlice};
 pub use horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 pub use job::Job;
-pub use kured_pod::KuredPod;
+pub use kured_pod::{KuredPod, Resolver};
 pub use lease::Lease;
 pub use maintenance::{Maintenance, MaintenanceReport};
 pub use mirror_pod::MirrorPod;

@@ -16,6 +16,7 @@ pub mod lock;
 pub mod query;
 pub mod release;
 pub mod request;
+mod resolver;
 pub mod response;
 mod selectors;
 mod sentinel;
@@ -25,11 +26,12 @@ mod window;
 pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
-pub use installation::{Installation, installations, pods_of};
+pub use installation::{Installation, installations, pods_of, template_flags};
 pub use lint::{ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_flags, validate_url};
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };
+pub use resolver::lint_resolver;
 pub use selectors::pod_selectors;
 pub use sentinel::{SentinelError, sentinel_of};
 pub use version::{UnknownVersion, Version};

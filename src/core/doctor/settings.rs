@@ -6,7 +6,7 @@ use super::{CheckResult, Family, FamilyId, Input, KuredObjects, list_names};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::KuredPod;
 use crate::kured::{
-    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_flags,
+    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_flags, lint_resolver,
 };
 
 pub(super) const FAMILY: Family = Family {
@@ -65,7 +65,8 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     let mut commands: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for pod in pods.iter().filter(|pod| !pod.is_finished()) {
         let (Some(node), Some(flags)) = (pod.node_name.as_deref(), pod.flags()) else { continue };
-        let advice = lint_flags(&flags, node, input.settings, input.now);
+        let mut advice = lint_flags(&flags, node, input.settings, input.now);
+        advice.extend(lint_resolver(pod, &flags, input.settings));
         if !advice.iter().any(|one| matches!(one.status, Status::Block | Status::Unknown)) {
             by_period.entry(flags.format_value(Flag::Period)).or_default().push(node);
         }
@@ -109,8 +110,8 @@ fn sentinel_command(flags: &Flags) -> Option<String> {
 }
 
 fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
+    let field = advice.field();
     let ConfigIssue { status, reason, description: does, flag, value, expected } = advice;
-    let field = flag.map_or_else(|| "image".to_owned(), |flag| format!("--{flag}"));
     let object = format!("kured on {}", list_names(nodes.iter().copied()));
     let remedy = match flag {
         Some(_) if reason == Reason::KuredWindowTooNarrow => format!(
@@ -120,6 +121,7 @@ fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
             Flag::EndTime.describe()
         ),
         Some(flag) => format!("set {}: {expected}", flag.describe()),
+        None if reason == Reason::KuredNotGated => format!("set {field} in the pod template: {expected}"),
         None => format!("set the image (chart: image.tag): {expected}"),
     };
     CheckResult::new(status, Some(reason), format!("{object} {does}"))

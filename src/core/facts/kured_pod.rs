@@ -29,6 +29,41 @@ pub struct KuredPod {
     pub revision: Option<String>,
     /// Name of the controlling DaemonSet, if any.
     pub daemon_set: Option<String>,
+    /// How the pod resolves names.
+    pub resolver: Resolver,
+}
+
+/// The fields of a pod that decide which names it can resolve.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Resolver {
+    /// `spec.hostNetwork`
+    pub host_network: bool,
+    /// `spec.dnsPolicy`, which defaults to `ClusterFirst`.
+    pub policy: String,
+    /// `spec.dnsConfig.searches`
+    pub searches: Vec<String>,
+    /// The host names in `spec.hostAliases`.
+    pub aliases: Vec<String>,
+}
+
+impl Resolver {
+    fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+        let mut aliases = Vec::new();
+        for alias in spec.objects("hostAliases")? {
+            aliases.extend(alias.strings("hostnames")?);
+        }
+        Ok(Self {
+            host_network: spec.optional_bool("hostNetwork")?.unwrap_or(false),
+            policy: spec.optional_str("dnsPolicy")?.unwrap_or("ClusterFirst").to_owned(),
+            searches: spec.optional_object("dnsConfig")?.map_or(Ok(Vec::new()), |config| config.strings("searches"))?,
+            aliases,
+        })
+    }
+
+    /// Whether the pod gets the node's resolver instead of the cluster's (kubelet, `getPodDNSType`).
+    pub fn is_of_node(&self) -> bool {
+        self.policy == "Default" || (self.host_network && self.policy == "ClusterFirst")
+    }
 }
 
 impl KuredPod {
@@ -81,6 +116,7 @@ impl Source for KuredPod {
             ip: status.optional_str("podIP")?.map(str::to_owned),
             restarts,
             daemon_set,
+            resolver: Resolver::of(&spec)?,
         })
     }
 }

@@ -21,7 +21,7 @@ use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
     ConfigIssue, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
-    installations, lint_flags, lock_annotations, pods_of,
+    installations, lint_flags, lint_resolver, lock_annotations, pods_of,
 };
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -116,7 +116,8 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
             );
         }
         let Some(flags) = pod.flags() else { continue };
-        for advice in lint_flags(&flags, input.target, input.settings, input.now) {
+        let issues = lint_flags(&flags, input.target, input.settings, input.now);
+        for advice in issues.into_iter().chain(lint_resolver(pod, &flags, input.settings)) {
             add_advice(input, draft, &object, advice);
         }
         let version = flags.version.as_ref().map_or_else(|_| "?".to_owned(), ToString::to_string);
@@ -127,8 +128,8 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
 }
 
 fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, advice: ConfigIssue) {
-    let ConfigIssue { status, reason, description: does, flag, value, expected: wanted } = advice;
-    let field = flag.map_or_else(|| "image".to_owned(), |flag| format!("--{flag}"));
+    let field = advice.field();
+    let ConfigIssue { status, reason, description: does, value, expected: wanted, .. } = advice;
     let evidence = Evidence::new(object, field, value, wanted);
     draft.add(status, reason, format!("kured on {} {does}", input.target), None, vec![evidence]);
 }

@@ -62,6 +62,9 @@ pub struct Flags {
 type Given = Vec<Option<String>>;
 
 impl Flags {
+    /// The delays that kured sleeps after it takes its lock (`drain` and `rebootAsRequired` in `cmd/kured/main.go`).
+    pub const DELAYS: [Flag; 2] = [Flag::DrainDelay, Flag::RebootDelay];
+
     /// Parses the flags of a container. `node` is the pod's node, or `None` for a pod template.
     pub fn of(container: &Container, node: Option<&str>) -> Self {
         let command = CommandLine::of(container, node);

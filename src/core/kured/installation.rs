@@ -2,7 +2,7 @@
 
 use super::flags::Flags;
 use super::location::{container_of, kured_container};
-use crate::facts::{DaemonSet, KuredPod};
+use crate::facts::{DaemonSet, Facts, KuredPod, Pod};
 
 /// One DaemonSet that runs kured.
 #[derive(Debug)]
@@ -36,6 +36,17 @@ pub fn pods_of<'a>(daemon_set: &'a DaemonSet, pods: &'a [&'a KuredPod]) -> impl 
         !pod.is_finished()
             && pod.metadata.namespace == *namespace
             && pod.daemon_set.as_ref().is_some_and(|owner| owner == name)
+    })
+}
+
+/// The flags in the template of the DaemonSet that owns one of these kured pods. Node pools can differ in their flags.
+pub fn template_flags(facts: &Facts, pods: &[&Pod]) -> Option<Flags> {
+    pods.iter().find_map(|pod| {
+        let owner = pod.controller.as_ref()?;
+        let owns =
+            |set: &&DaemonSet| set.metadata.namespace == pod.metadata.namespace && set.metadata.name == owner.name;
+        let container = facts.daemon_sets.good().filter(owns).find_map(kured_container)?;
+        Some(Flags::of(container, pod.node_name.as_deref()))
     })
 }
 

@@ -21,12 +21,23 @@ pub struct ConfigIssue {
     pub reason: Reason,
     /// The problem, phrased to follow `kured on worker2`.
     pub description: String,
-    /// The flag concerned, or `None` for a problem with the image.
+    /// The flag concerned, or `None` for a problem with the image or the DNS policy.
     pub flag: Option<Flag>,
     /// The actual value.
     pub value: String,
     /// The expected value.
     pub expected: String,
+}
+
+impl ConfigIssue {
+    /// The flag or pod field to change.
+    pub fn field(&self) -> String {
+        match self.flag {
+            Some(flag) => format!("--{flag}"),
+            None if self.reason == Reason::KuredNotGated => "spec.dnsPolicy".to_owned(),
+            None => "image".to_owned(),
+        }
+    }
 }
 
 /// The oldest supported version.
@@ -126,8 +137,15 @@ fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
 }
 
 /// The `--prometheus-url` that kured should use.
-fn expected_url(settings: &Settings) -> String {
+pub(super) fn expected_url(settings: &Settings) -> String {
     format!("http://maint.{}/kured/$(KURED_NODE_ID)", settings.namespace)
+}
+
+/// The host of a URL, without the port.
+pub(crate) fn host_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = rest.split_once('/').map_or(rest, |(authority, _)| authority);
+    authority.rsplit_once(':').map_or(authority, |(host, _)| host)
 }
 
 /// Checks that a `--prometheus-url` points to maint and names this node.
@@ -136,8 +154,7 @@ fn expected_url(settings: &Settings) -> String {
 /// Returns a description of what is wrong with the URL.
 pub fn validate_url(url: &str, node: &str, settings: &Settings) -> Result<(), String> {
     let (scheme, rest) = url.split_once("://").ok_or("invalid URL")?;
-    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-    let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+    let (host, path) = (host_of(url), rest.split_once('/').map_or("", |(_, path)| path));
     let namespace = &settings.namespace;
     let own = ["maint".to_owned(), format!("maint.{namespace}"), format!("maint.{namespace}.svc")];
     let in_cluster = own.iter().any(|name| name == host) || host.starts_with(&format!("maint.{namespace}.svc."));
@@ -325,6 +342,16 @@ fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<Config
             flags.format_value(Flag::LockReleaseDelay)
         );
         issues.push(warn(Flag::LockReleaseDelay, description, "0"));
+    }
+    for flag in Flags::DELAYS {
+        if read(flags.nanoseconds(flag), issues).is_some_and(|delay| delay > 0) {
+            let description = format!(
+                "waits {} between its lock and the reboot (--{flag}); maint extends the return timeout by that \
+                 time, but no gate can stop the reboot meanwhile",
+                flags.format_value(flag)
+            );
+            issues.push(warn(flag, description, "0"));
+        }
     }
     let selectors = read(flags.list(Flag::BlockingPodSelector), issues).unwrap_or_default();
     if !selectors.is_empty() {

@@ -11,7 +11,7 @@ use super::sentinel;
 use crate::api::record::{Intent, KuredRecord, WithdrawnGrant};
 use crate::api::{Action, Document, LastQuery, QueryOrigin, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
-use crate::kured::{LockLocation, LockLocations};
+use crate::kured::{Flags, LockLocation, LockLocations, template_flags};
 use crate::mutant;
 
 /// Maximum lifetime of a grant in seconds, unless it is renewed. A `go` outlives its leader by at most this long.
@@ -61,6 +61,17 @@ impl<'a> Run<'a> {
             }
         }
         Some(found)
+    }
+
+    /// The flags of the kured on the node, if known.
+    pub(super) fn kured_flags(&self) -> Option<Flags> {
+        template_flags(self.input.facts, &self.kured_pods()?)
+    }
+
+    /// The seconds that kured sleeps between its lock and the reboot. Zero for other actions.
+    pub(super) fn kured_delay_seconds(&self) -> i64 {
+        let Some(flags) = self.kured_flags().filter(|_| self.uses_kured()) else { return 0 };
+        Flags::DELAYS.into_iter().filter_map(|flag| flags.seconds(flag).ok()).map(|delay| delay.max(0)).sum()
     }
 
     pub(super) fn kured_pod_ids(&self) -> String {

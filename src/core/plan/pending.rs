@@ -159,7 +159,7 @@ fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
     run.status.limits = Some(Limits {
         drain_seconds: settings.drain_timeout_seconds,
         handover_seconds: settings.handover_timeout_seconds,
-        return_seconds: settings.return_timeout_seconds,
+        return_seconds: settings.return_timeout_seconds.saturating_add(run.kured_delay_seconds()),
         verify_seconds: settings.verify_timeout_seconds,
         settle_seconds: settings.settle_timeout_seconds,
     });

@@ -14,6 +14,7 @@ mod grant;
 mod happy;
 mod incidents;
 mod kured;
+mod kured_flags;
 mod placement;
 mod properties;
 mod queue;

@@ -211,6 +211,41 @@ fn checks_the_kured_pod_on_the_target() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn kured_must_resolve_the_service() {
+    use {Reason::*, Status::*};
+    fn spec(world: &mut World, fields: Value) {
+        pod(world)["spec"].as_object_mut().expect("a spec").extend(fields.as_object().expect("fields").clone());
+    }
+    fn short(world: &mut World) {
+        args(world, &["--prometheus-url=http://maint/kured/$(KURED_NODE_ID)"]);
+    }
+    let rows: [Row; 7] = [
+        ("host network", |w| spec(w, json!({"hostNetwork": true})), Block, KuredNotGated, "cannot resolve maint.maint: with hostNetwork and dnsPolicy ClusterFirst"),
+        ("the node's DNS", |w| spec(w, json!({"dnsPolicy": "Default"})), Block, KuredNotGated, "with dnsPolicy Default"),
+        ("host network, cluster DNS", |w| spec(w, json!({"hostNetwork": true, "dnsPolicy": "ClusterFirstWithHostNet"})), Pass, Passed, ""),
+        ("host network, an alias", |w| spec(w, json!({"hostNetwork": true, "hostAliases": [{"hostnames": ["maint.maint"]}]})), Pass, Passed, ""),
+        ("short name", short, Block, KuredNotGated, "its pod is in namespace kube-system"),
+        ("short name, same namespace", |w| { short(w); pod(w)["metadata"]["namespace"] = json!("maint"); }, Pass, Passed, ""),
+        ("short name, searched", |w| { short(w); spec(w, json!({"dnsConfig": {"searches": ["maint.svc.cluster.local"]}})); }, Pass, Passed, ""),
+    ];
+    check(&rows, |_| {});
+    check(&[("listed host", rows[0].1, Pass, Passed, "")], |case| case.settings.kured.hosts = vec!["maint.maint".into()]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn reports_what_kured_does_after_its_lock() {
+    use {Reason::*, Status::*};
+    let rows: &[Row] = &[
+        ("reboot delay", |w| args(w, &["--reboot-delay=30m"]), Warn, KuredSettingRisky, "waits 30m between its lock and the reboot (--reboot-delay)"),
+        ("drain delay", |w| args(w, &["--drain-delay=1m"]), Warn, KuredSettingRisky, "(--drain-delay)"),
+        ("no delay", |w| args(w, &["--reboot-delay=0s"]), Pass, Passed, ""),
+    ];
+    check(rows, |_| {});
+}
+
+#[test]
 fn checks_the_lock() {
     use {Reason::*, Status::*};
     let rows: [Row; 14] = [
