@@ -10,6 +10,7 @@ mod flags;
 pub mod hold;
 mod inspect;
 mod installation;
+mod labels;
 mod lint;
 mod location;
 pub mod lock;

@@ -61,6 +61,7 @@ mod grant;
 mod held;
 mod incidents;
 mod kured_commit;
+mod labels;
 mod lock;
 mod ownership;
 mod pending;
@@ -89,7 +90,7 @@ use crate::facts::Facts;
 pub(crate) use annotated::unattended_action;
 pub use annotated::{ANNOTATED_SOURCES, AnnotationRequest, annotated_nodes, annotation_requests};
 pub use canary::CANARY_REASONS;
-pub use effect::{Effect, LockChange, Preflight, SetLock};
+pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry};
 pub use incidents::api_lost;
 pub(crate) use ownership::is_verified;
@@ -170,6 +171,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
     run.status.observed_generation = input.record.metadata.generation.unwrap_or_default();
     run.store_dns();
     incidents::record(&mut run, phase);
+    labels::store(&mut run, phase);
     canary::evaluate(&mut run);
     run.acknowledge_inapplicable_commands(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {

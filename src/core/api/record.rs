@@ -393,6 +393,9 @@ pub struct KuredRecord {
     /// The sentinel file that maint created on the node, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sentinel: Option<Sentinel>,
+    /// kured's `--post-reboot-node-labels`, once kured has taken its lock. maint sets them when it uncordons the node.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub post_reboot_labels: std::collections::BTreeMap<String, String>,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

@@ -20,7 +20,7 @@ use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
-    ConfigIssue, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
+    ConfigIssue, Flag, Flags, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
     installations, lint_flags, lint_resolver, lock_annotations, pods_of,
 };
 
@@ -72,25 +72,38 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref());
-    let mut summary = String::new();
+    let (mut summary, mut notes) = (String::new(), Vec::new());
     if let Some(pods) = required(&mut draft, SourceId::KuredPods, &input.facts.kured_pods) {
         for installation in &installations {
             check_rollout(&mut draft, installation, &pods);
         }
         summary = check_target_pod(input, &mut draft, &pods);
+        let flags = pods.iter().filter(|pod| is_on_target(input, pod)).find_map(|pod| pod.flags());
+        notes.extend(flags.as_ref().and_then(labels_note));
     }
     if input.moment == Moment::Start && input.trigger == Trigger::Unattended && input.run.is_some() {
         check_reboot_request(input, &mut draft, maintenances.as_deref());
     }
-    draft.finish(summary)
+    let mut finding = draft.finish(summary);
+    if !finding.blocks() {
+        finding.message = [vec![finding.message], notes].concat().join("; ");
+    }
+    finding
+}
+
+fn is_on_target(input: &GateInput<'_>, pod: &KuredPod) -> bool {
+    pod.node_name.as_deref() == Some(input.target) && !pod.is_finished() && container_of(&pod.containers).is_some()
+}
+
+fn labels_note(flags: &Flags) -> Option<String> {
+    let flag = Flag::PostRebootNodeLabels;
+    let is_set = flags.labels(flag).is_ok_and(|labels| !labels.is_empty());
+    is_set.then(|| format!("maint sets {} when it uncordons the node (--{flag})", flags.format_value(flag)))
 }
 
 /// Checks the kured pod on the target and returns the pass message.
 fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -> String {
-    let here = |pod: &&&KuredPod| {
-        pod.node_name.as_deref() == Some(input.target) && !pod.is_finished() && container_of(&pod.containers).is_some()
-    };
-    let found: Vec<&KuredPod> = pods.iter().filter(here).copied().collect();
+    let found: Vec<&KuredPod> = pods.iter().copied().filter(|pod| is_on_target(input, pod)).collect();
     let staying = found.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none()).count();
     if found.is_empty() {
         let message = format!("no kured pod is running on {}, so kured cannot reboot it", input.target);
@@ -121,7 +134,7 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
             add_advice(input, draft, &object, advice);
         }
         let version = flags.version.as_ref().map_or_else(|_| "?".to_owned(), ToString::to_string);
-        let period = flags.format_value(crate::kured::Flag::Period);
+        let period = flags.format_value(Flag::Period);
         summary = format!("kured {version} on {} queries maint every {period} before it takes its lock", input.target);
     }
     summary

@@ -52,6 +52,9 @@ pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp
     check_period(flags, settings, &mut issues);
     check_risky_flags(flags, settings, &mut issues);
     check_window(flags, settings, now, &mut issues);
+    for flag in [Flag::PreRebootNodeLabels, Flag::PostRebootNodeLabels] {
+        read(flags.labels(flag), &mut issues);
+    }
     for problem in flags.general_problems.iter().filter(|problem| problem.flag != ALL_FLAGS) {
         issues.push(ConfigIssue { status: Status::Warn, ..unreadable(problem) });
     }

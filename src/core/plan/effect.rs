@@ -1,5 +1,7 @@
 //! The writes that a step requests. Each carries the preconditions that make it fail if the cluster has changed.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 
 use crate::api::Owner;
@@ -29,6 +31,8 @@ pub enum Effect {
         node: String,
         /// Its resourceVersion as read.
         resource_version: String,
+        /// Further changes in the same request.
+        cleanup: NodeCleanup,
     },
     /// Removes the owner annotation and leaves the cordon.
     DropOwner {
@@ -36,6 +40,8 @@ pub enum Effect {
         node: String,
         /// Its resourceVersion as read.
         resource_version: String,
+        /// Further changes in the same request.
+        cleanup: NodeCleanup,
     },
     /// Evicts pods, each guarded by its uid.
     Evict(Vec<Eviction>),
@@ -122,6 +128,13 @@ pub enum Effect {
         /// When it was verified.
         at: Timestamp,
     },
+}
+
+/// What changes on a node together with the removal of the owner annotation.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct NodeCleanup {
+    /// The labels to set.
+    pub labels: BTreeMap<String, String>,
 }
 
 /// The pod that a preflight check stands in for.

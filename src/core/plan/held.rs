@@ -2,10 +2,9 @@
 //!
 //! A `NotSettled` run has no cordon and only keeps its place in the queue. Its messages state that.
 
-use super::Effect;
 use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{canary, failure, returning, settle, verify};
+use super::{Effect, NodeCleanup, canary, failure, labels, returning, settle, verify};
 use crate::api::{Moment, Outcome, Phase};
 use crate::config::WhenHealed;
 use crate::facts::Node;
@@ -123,11 +122,13 @@ pub(super) fn release_node(run: &mut Run<'_>, node: &Node, keep_cordon: bool) ->
     }
     let (node_name, resource_version) = (node.metadata.name.clone(), node.metadata.resource_version.clone());
     mutant!(LeavesTheCordon => let keep_cordon = true);
-    run.emit(if run.may_uncordon(node) && !keep_cordon {
-        Effect::Uncordon { node: node_name, resource_version }
+    let uncordons = run.may_uncordon(node) && !keep_cordon;
+    let cleanup = NodeCleanup { labels: labels::to_set(run, node, node.unschedulable && !uncordons) };
+    run.emit(if uncordons {
+        Effect::Uncordon { node: node_name, resource_version, cleanup }
     } else {
         // The run owns the annotation, but the cordon is foreign or must stay.
-        Effect::DropOwner { node: node_name, resource_version }
+        Effect::DropOwner { node: node_name, resource_version, cleanup }
     });
     run.requeue_in(FAST_POLL_SECONDS);
     true

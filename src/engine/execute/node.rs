@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Time, names};
-use maint_core::plan::Effect;
+use maint_core::plan::{Effect, NodeCleanup};
 use serde_json::{Value, json};
 
 /// Returns the merge patch for an effect, or `None` if the effect does not change a node.
@@ -16,20 +16,27 @@ pub(super) fn patch(effect: &Effect) -> Option<Value> {
                 "spec": {"unschedulable": true},
             }))
         }
-        Effect::Uncordon { resource_version, .. } => Some(json!({
-            "metadata": {"resourceVersion": resource_version, "annotations": {
-                names::ANNOTATION_OWNER: null, names::ANNOTATION_REBOOT_REQUESTED: null,
-            }},
-            "spec": {"unschedulable": null},
-        })),
-        Effect::DropOwner { resource_version, .. } => Some(json!({
-            "metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_OWNER: null}},
-        })),
+        Effect::Uncordon { resource_version, cleanup, .. } => {
+            let mut patch = release_patch(resource_version, cleanup);
+            patch["metadata"]["annotations"][names::ANNOTATION_REBOOT_REQUESTED] = Value::Null;
+            patch["spec"] = json!({"unschedulable": null});
+            Some(patch)
+        }
+        Effect::DropOwner { resource_version, cleanup, .. } => Some(release_patch(resource_version, cleanup)),
         Effect::MarkVerified { resource_version, boot_id, at, .. } => {
             Some(verified_patch(resource_version, boot_id, *at))
         }
         _ => None,
     }
+}
+
+/// Builds the merge patch that removes the owner annotation.
+fn release_patch(resource_version: &str, cleanup: &NodeCleanup) -> Value {
+    let mut metadata = json!({"resourceVersion": resource_version, "annotations": {names::ANNOTATION_OWNER: null}});
+    if !cleanup.labels.is_empty() {
+        metadata["labels"] = json!(cleanup.labels);
+    }
+    json!({"metadata": metadata})
 }
 
 /// Builds the merge patch that marks a boot as verified.
@@ -58,8 +65,10 @@ mod tests {
 
     #[test]
     fn uncordon_removes_the_reboot_request() {
-        let effect = Effect::Uncordon { node: "worker2".into(), resource_version: "8".into() };
+        let cleanup = NodeCleanup { labels: [("lb".to_owned(), "on".to_owned())].into() };
+        let effect = Effect::Uncordon { node: "worker2".into(), resource_version: "8".into(), cleanup };
         let body = patch(&effect).expect("a node effect");
+        assert_eq!(body["metadata"]["labels"], json!({"lb": "on"}));
         assert!(body["spec"]["unschedulable"].is_null());
         assert!(body["metadata"]["annotations"]["maint.dev/reboot-requested"].is_null());
     }

@@ -240,6 +240,10 @@ fn reports_what_kured_does_after_its_lock() {
     let rows: &[Row] = &[
         ("reboot delay", |w| args(w, &["--reboot-delay=30m"]), Warn, KuredSettingRisky, "waits 30m between its lock and the reboot (--reboot-delay)"),
         ("drain delay", |w| args(w, &["--drain-delay=1m"]), Warn, KuredSettingRisky, "(--drain-delay)"),
+        ("labels", |w| args(w, &["--post-reboot-node-labels=a.io/lb=on,b="]), Pass, Passed, "; maint sets a.io/lb=on,b= when it uncordons the node (--post-reboot-node-labels)"),
+        ("labels and a warning", |w| args(w, &["--post-reboot-node-labels=lb=on", "--force-reboot"]), Warn, KuredSettingRisky, "; maint sets lb=on"),
+        ("a label without a value", |w| args(w, &["--pre-reboot-node-labels=lb"]), Unknown, KuredSettingUnreadable, "expected a label as key=value"),
+        ("an invalid label", |w| args(w, &["--post-reboot-node-labels=lb=on air"]), Unknown, KuredSettingUnreadable, "invalid value `lb=on air`"),
         ("no delay", |w| args(w, &["--reboot-delay=0s"]), Pass, Passed, ""),
     ];
     check(rows, |_| {});

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::world::{Pods, Scene, Scheduled, UID, later};
 use crate::api::{SourceId, names};
 use crate::drain::{Eviction, EvictionResponse, EvictionResult};
-use crate::plan::{Effect, FINALIZER, LockChange, Rejection};
+use crate::plan::{Effect, FINALIZER, LockChange, NodeCleanup, Rejection};
 
 impl Scene {
     /// Applies an effect as the API server would.
@@ -32,8 +32,9 @@ impl Scene {
                 self.cordon(node, true, names::FIELD_MANAGER);
                 self.annotate(node, names::ANNOTATION_OWNER, serde_json::to_string(owner).ok());
             }
-            Effect::Uncordon { node, resource_version } => {
+            Effect::Uncordon { node, resource_version, cleanup } => {
                 self.guard(node, resource_version)?;
+                self.clean_up(node, cleanup);
                 let line = self.node_line();
                 assert_eq!(line, "cordoned by maint, owned", "removed a foreign cordon");
                 self.assert_nothing_is_under_way();
@@ -41,8 +42,9 @@ impl Scene {
                 self.cordon(node, false, names::FIELD_MANAGER);
                 self.annotate(node, names::ANNOTATION_OWNER, None);
             }
-            Effect::DropOwner { node, resource_version } => {
+            Effect::DropOwner { node, resource_version, cleanup } => {
                 self.guard(node, resource_version)?;
+                self.clean_up(node, cleanup);
                 assert_eq!(self.owner().expect("an owner")["maintenance"], UID);
                 self.annotate(node, names::ANNOTATION_OWNER, None);
             }
@@ -128,6 +130,12 @@ impl Scene {
                 });
                 assert_eq!(after, expected.collect::<Vec<_>>());
             }
+        }
+    }
+
+    fn clean_up(&mut self, node: &str, cleanup: &NodeCleanup) {
+        for (key, value) in &cleanup.labels {
+            self.find(node).expect("a node")["metadata"]["labels"][key] = json!(value);
         }
     }
 

@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::simulation::Simulation;
 use super::table::*;
-use crate::api::SourceId;
+use super::world::TARGET;
+use crate::api::{Phase, SourceId};
 
 fn with_flags(flags: &[&str]) -> Simulation {
     let mut sim = Simulation::new(by_kured());
@@ -22,5 +23,25 @@ fn delays_extend_the_return_timeout() {
         sim.scene.kured().drain_for = 120;
         sim.run();
         assert_eq!(sim.messages().contains("held"), held, "{}", sim.describe());
+    }
+}
+
+#[test]
+fn post_reboot_labels_are_set_when_the_node_returns_to_service() {
+    let rows: [(Phase, fn(&mut Simulation), Option<&str>, bool); 4] = [
+        (Phase::Returning, |_| {}, Some("on"), false),
+        (Phase::Verifying, uncordon, Some("on"), false),
+        (Phase::Verifying, recordon, None, true),
+        // kured never set its pre-reboot labels.
+        (Phase::Draining, cancel, None, false),
+    ];
+    for (phase, event, label, warns) in rows {
+        let mut sim = with_flags(&["--post-reboot-node-labels=example.com/lb=on"]);
+        sim.run_until(phase, 0);
+        event(&mut sim);
+        sim.run();
+        let warned = sim.status().warnings.iter().any(|one| one.ends_with("--overwrite example.com/lb=on"));
+        let found = sim.scene.find(TARGET).unwrap()["metadata"]["labels"]["example.com/lb"].clone();
+        assert_eq!((found.as_str(), warned), (label, warns), "{}", sim.describe());
     }
 }

@@ -54,6 +54,9 @@ pub(super) fn daemon_set(flags: &Flags) -> Value {
     if !flags.drain_delay.is_zero() {
         args.push(format!("--drain-delay={}s", flags.drain_delay.as_secs()));
     }
+    for (flag, labels) in [("pre", &flags.pre_labels), ("post", &flags.post_labels)] {
+        args.extend(labels.iter().map(|(key, value)| format!("--{flag}-reboot-node-labels={key}={value}")));
+    }
     let version = format!("1.{}.{}", flags.version.minor, flags.version.patch);
     let mut set = objects::daemonset(Form::Manifest, NAMESPACE, &version, &args);
     // The API server adds this to every DaemonSet (k8s.io/kubernetes pkg/apis/apps/v1/conversion.go), so the

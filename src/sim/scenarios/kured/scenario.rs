@@ -256,6 +256,16 @@ pub const SCENARIOS: &[Scenario] = &[
         report_contains: &["2 nodes maintained and verified (n1, n2)"],
         ..SUCCESS
     },
+    Scenario {
+        name: "reboot-labels",
+        flags: |flags| {
+            flags.pre_labels = vec![("lb".to_owned(), "off".to_owned())];
+            flags.post_labels = vec![("lb".to_owned(), "on".to_owned())];
+        },
+        sentinels: &["n1"],
+        script: |sim| Box::pin(labels_change(sim)),
+        ..ONE_NODE
+    },
     Scenario { name: "leader-on-n1", replica_nodes: Some(["n1", "n2"]), ..SUCCESS },
 ];
 
@@ -366,6 +376,14 @@ async fn wiped_while_draining(sim: &KuredSimulation) {
     sim.until(|sim| sim.lock_names("n1")).await;
     sleep(Duration::from_secs(3)).await;
     sim.write_lock(GITOPS, None);
+}
+
+/// Waits for kured's pre-reboot label, then for the post-reboot label that maint sets.
+async fn labels_change(sim: &KuredSimulation) {
+    for value in ["off", "on"] {
+        let has_label = |node: &serde_json::Value| node["metadata"]["labels"]["lb"] == value;
+        sim.until(|sim| sim.base.object(&ObjectKey::node("n1")).is_some_and(|node| has_label(&node))).await;
+    }
 }
 
 fn kured_restarts(sim: &KuredSimulation) {
