@@ -14,10 +14,10 @@ use jiff::{SignedDuration, Timestamp};
 use super::alerts::Alerts;
 use super::lock::Lock;
 use super::response::QueryDecision;
-use super::{LockLocations, find_locks, hold};
+use super::{LockLocations, find_locks, hold, request};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_HOLD, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::record::{Maintenance, MaintenanceStatus};
-use crate::api::{Action, Document as _, Halt, Hold, LastQuery, Phase, Status, Trigger, is_expired};
+use crate::api::{Action, Document as _, Halt, Hold, LastQuery, Phase, Status, Time, Trigger, is_expired};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Listed, Node, Observation};
 use crate::mutant;
@@ -113,7 +113,11 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     let record = match (active.next(), active.next()) {
         (None, _) => {
             check_mode(query, None)?;
-            return Err(QueryDecision::deny(format!("reboot request for {name} received; no run is planned yet")));
+            let when = request::backoff_ends(node, query.records).filter(|end| query.now < *end).map_or_else(
+                || "yet".to_owned(),
+                |end| format!("before {}, because the last run did not reboot it", Time::from(end)),
+            );
+            return Err(QueryDecision::deny(format!("reboot request for {name} received; no run is planned {when}")));
         }
         (Some(one), None) => one,
         (Some(one), Some(other)) => {

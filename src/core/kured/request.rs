@@ -11,7 +11,7 @@ use super::response::{GO, QueryDecision};
 use super::{LockLocations, find_locks, query};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
 use crate::api::record::{Maintenance, MaintenanceSpec};
-use crate::api::{Action, Document as _, LastQuery, QueryOrigin, Time, Trigger};
+use crate::api::{Action, Document as _, LastQuery, Outcome, QueryOrigin, Time, Trigger};
 use crate::config::Scope;
 use crate::facts::{Facts, Item, Node, Observation, Pod};
 
@@ -93,14 +93,11 @@ pub fn new_maintenance(
         return None;
     }
     let boot = node.boot_id.as_str();
-    let attempts: Vec<&Maintenance> = records.iter().filter(|record| boot_of(record) == Some(boot)).collect();
-    let last =
-        attempts.iter().filter_map(|record| record.metadata.creation_timestamp.as_ref()).map(|time| time.0).max();
-    let times = i32::try_from(attempts.len()).unwrap_or(i32::MAX).min(BACKOFF.1);
-    if last.is_some_and(|last| now.duration_since(last) < BACKOFF.0.saturating_mul(times)) {
+    if backoff_ends(node, records).is_some_and(|end| now < end) {
         return None;
     }
-    let name = maintenance_name(&node.metadata.name, boot, attempts.len(), records)?;
+    let earlier = records.iter().filter(|record| boot_of(record) == Some(boot)).count();
+    let name = maintenance_name(&node.metadata.name, boot, earlier, records)?;
     let spec = MaintenanceSpec {
         node_name: node.metadata.name.clone(),
         scope: Scope::DEFAULT.to_owned(),
@@ -112,6 +109,21 @@ pub fn new_maintenance(
         ..MaintenanceSpec::default()
     };
     Some(Maintenance::new(&name, spec))
+}
+
+/// When the backoff after the attempts to end the node's current boot ends. A run that was not meant to reboot the node
+/// is no attempt, and neither is a request that another one superseded.
+pub(super) fn backoff_ends(node: &Node, records: &[Maintenance]) -> Option<Timestamp> {
+    let is_attempt = |record: &&Maintenance| {
+        let status = record.status.as_ref();
+        boot_of(record) == Some(node.boot_id.as_str())
+            && (record.spec.scope == Scope::DEFAULT || status.is_some_and(|status| status.reboots))
+            && status.is_none_or(|status| status.outcome != Outcome::Superseded.as_str())
+    };
+    let attempts = || records.iter().filter(is_attempt);
+    let last = attempts().filter_map(|record| record.metadata.creation_timestamp.as_ref()).map(|time| time.0).max()?;
+    let times = i32::try_from(attempts().count()).unwrap_or(i32::MAX).min(BACKOFF.1);
+    last.checked_add(BACKOFF.0.saturating_mul(times)).ok()
 }
 
 /// The boot ID that a Maintenance applies to.

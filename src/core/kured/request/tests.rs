@@ -164,6 +164,20 @@ fn name_depends_on_node_boot_and_attempt() {
 }
 
 #[test]
+fn only_attempts_to_reboot_delay_the_next_request() {
+    let rows: [(fn(&mut Maintenance), bool); 3] = [
+        (|_| {}, false),
+        (|record| record.spec.scope = "drain-only".into(), true),
+        (|record| record.status.as_mut().expect("one").outcome = "Superseded".into(), true),
+    ];
+    for (change, requested) in rows {
+        let mut record = attempt("x", Some("boot-worker2"), "Cancelled", 60);
+        change(&mut record);
+        assert_eq!(maintenance_for_kured(&decoded(&node("worker2")), &[record], now()).is_some(), requested);
+    }
+}
+
+#[test]
 fn writes_the_annotation_only_when_due() {
     use QueryOrigin::{Elsewhere, Kured};
     let (no, go) = (QueryDecision::deny("a"), QueryDecision::Allow);
