@@ -1,12 +1,16 @@
 //! The order of unattended requests that are not blocked.
 //!
 //! The oldest request starts first, so none starves. The leader's node is last, because it needs a leader change. A
-//! blocked request is skipped until it is unblocked, so that one unhealthy node does not delay all others. This module
-//! does not limit how many nodes may be unavailable.
+//! blocked request is skipped until it is unblocked, so that one unhealthy node does not delay all others. A request
+//! that a run blocked keeps its place until it has been evaluated after that run. This module does not limit how
+//! many nodes may be unavailable.
 
 use super::run::Run;
-use crate::api::{Phase, Trigger};
+use crate::api::{GateId, Phase, Reason, Trigger, after};
 use crate::facts::{Item, Maintenance, Source};
+
+/// How long after the end of a run its block can still be in another request's status. Two polls in an open window.
+const STALE_BLOCK_SECONDS: i64 = 60;
 
 /// The sort key of a request: the leader's node last, then by age, then by name.
 pub(crate) type QueueKey<'a> = (bool, Option<jiff::Timestamp>, &'a str);
@@ -20,6 +24,8 @@ pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
         return Some("cannot read the other requests".to_owned());
     };
     let leader = run.input.placement.map(|seat| seat.node.as_str());
+    let ended = run.input.facts.maintenances.good().filter(|one| one.phase.get().is_ok_and(Phase::is_terminal));
+    let just_ended = ended.filter_map(|one| one.step_started).any(|at| run.input.now < after(at, STALE_BLOCK_SECONDS));
     let mut own = None;
     let mut first: Option<&Maintenance> = None;
     for item in items {
@@ -29,7 +35,7 @@ pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
         };
         if one.metadata.name == run.name() {
             own = Some(key_of(one, leader));
-        } else if is_queued(one) && first.is_none_or(|first| key_of(one, leader) < key_of(first, leader)) {
+        } else if is_queued(one, just_ended) && first.is_none_or(|first| key_of(one, leader) < key_of(first, leader)) {
             first = Some(one);
         }
     }
@@ -54,7 +60,12 @@ pub(crate) fn queue_key<'a>(
     (leader == Some(node), created, name)
 }
 
-/// Whether this is an unattended request that is not blocked.
-fn is_queued(one: &Maintenance) -> bool {
-    one.phase == Phase::Pending && one.trigger == Trigger::Unattended && !one.blocked
+/// Whether this is an unattended request that is not blocked, or whose status still shows a run that has just ended.
+fn is_queued(one: &Maintenance, just_ended: bool) -> bool {
+    let waited_for_run = one.waits_since.iter().any(|((gate, reason, _), _)| {
+        gate == GateId::Exclusive.as_str() || reason == Reason::KuredLockHeldByMaint.as_str()
+    });
+    one.phase == Phase::Pending
+        && one.trigger == Trigger::Unattended
+        && (!one.blocked || (just_ended && waited_for_run))
 }

@@ -128,6 +128,26 @@ fn oldest_unblocked_request_starts_first() {
 }
 
 #[test]
+fn request_keeps_its_place_until_it_notices_the_end_of_a_run() {
+    for (gate, ended, waits) in
+        [("exclusive", "00:59:59", true), ("exclusive", "00:58:00", false), ("target", "00:59:59", false)]
+    {
+        let since = "2026-11-30T00:50:00Z";
+        let finding = json!({"gate": gate, "reason": "x", "since": since, "evidence": [{"object": "Node worker1"}]});
+        let others = vec![
+            other(
+                "worker1",
+                "00:10:00",
+                &json!({"phase": "Succeeded", "stepStartedAt": format!("2026-11-30T{ended}Z")}),
+            ),
+            other("worker3", "00:40:00", &json!({"blockedSince": since, "findings": [finding]})),
+        ];
+        let (_, message) = run_with_others(others, "unattended", Some("worker2"));
+        assert_eq!(message.contains("worker3 is ahead in the queue"), waits, "{gate} {ended}: {message}");
+    }
+}
+
+#[test]
 fn malformed_request_blocks_the_queue() {
     let (phase, message) = run_with_others(vec![json!({"metadata": {"name": "odd"}, "spec": {}})], "unattended", None);
     // Gate `exclusive` blocks first, because a malformed Maintenance may be in flight.
