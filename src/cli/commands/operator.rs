@@ -2,7 +2,7 @@
 
 use clap::Args;
 use maint_core::api::record::{Maintenance, OperatorCommand};
-use maint_core::api::{Action, Phase, names};
+use maint_core::api::{Action, Outcome, Phase, names};
 use maint_core::plan::{can_abort, can_retry};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -175,10 +175,17 @@ fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
 
 /// Describes the effect of `resume`, or why it is rejected.
 fn resume_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
+    let did_not_reboot = record.status.as_ref().is_some_and(|one| one.outcome == Outcome::NodeDidNotReboot.as_str());
     match record.phase() {
         Phase::Held if accept => Ok("accepted; the run continues as if verification had passed, and this is recorded"),
+        Phase::Held if can_retry(record) && record.spec.action == Action::Kured => {
+            Ok("accepted; unless the node has rebooted, kured gets another grant once its pod there has restarted")
+        }
         Phase::Held if can_retry(record) => {
             Ok("accepted; the action is retried when the gates pass, unless the node has rebooted")
+        }
+        Phase::Held if did_not_reboot => {
+            Ok("accepted; maint cannot repeat an external action, so the run continues only if you reboot the node")
         }
         Phase::Held => Ok("accepted; the node is verified again, and the run continues if it passes"),
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),

@@ -370,7 +370,7 @@ pub struct KuredRecord {
     /// kured's `--period` in seconds at the hand-over, which bounds the time to its next query. 0 before the hand-over.
     #[serde(skip_serializing_if = "is_zero")]
     pub period_seconds: i64,
-    /// The number of grants that kured has used. The limit is two.
+    /// The number of grants that kured has used. The limit is two, and `maint resume` returns one.
     pub grants: i64,
     /// kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`.
     #[serde(skip_serializing_if = "String::is_empty")]

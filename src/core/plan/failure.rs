@@ -1,7 +1,7 @@
 //! Handles a failed action: records the failure in the status and lets an operator abort or retry.
 
-use super::Effect;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
+use super::{Effect, kured_commit};
 use crate::api::record::{ActionFailure, Maintenance};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::{Cause, Diagnosis, Node, Pod};
@@ -153,9 +153,10 @@ pub fn can_abort(record: &Maintenance) -> bool {
 
 /// Whether `maint resume` runs the action again. Only a reboot is repeated: the boot ID shows that it had no effect.
 pub fn can_retry(record: &Maintenance) -> bool {
-    record.spec.action == Action::Pod
+    matches!(record.spec.action.get(), Ok(Action::Pod | Action::Kured))
         && record.status.as_ref().is_some_and(|status| {
-            status.reboots && status.action_failure.is_some() && status.outcome == Outcome::ActionFailed.as_str()
+            let has_failed = status.action_failure.is_some() && status.outcome == Outcome::ActionFailed.as_str();
+            status.reboots && (has_failed || status.outcome == Outcome::NodeDidNotReboot.as_str())
         })
 }
 
@@ -171,8 +172,15 @@ pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
     true
 }
 
-/// Held: deletes the failed pod and goes back to Acting, where all gates are evaluated again.
+/// Held: deletes the action pod and goes back to Acting, where all gates are evaluated again.
 pub(super) fn retry(run: &mut Run<'_>, by: &str) {
+    // An earlier resume may have recorded a return without a reboot.
+    run.status.returned_at = None;
+    run.status.node.iter_mut().for_each(|node| node.boot_id_after.clear());
+    if run.uses_kured() {
+        run.acknowledge_resume();
+        return kured_commit::allow_another_grant(run, by);
+    }
     match run.action_pod() {
         ActionPod::Found(pod) if !pod.is_terminating() => delete(run, pod),
         ActionPod::Found(_) | ActionPod::Unreadable => {}

@@ -64,10 +64,12 @@ pub(super) fn step(run: &mut Run<'_>) {
     run.requeue_in(POLL_SECONDS);
 }
 
-/// Handles `maint resume`, which verifies the node again. With `--accept`, the run continues unverified and the status
+/// Handles `maint resume`, which retries a reboot that did not happen, or verifies the node again.
+/// With `--accept`, the run continues unverified and the status
 /// records that permanently.
 fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
-    if !accept && failure::can_retry(run.input.record) && Run::is_ready(node) && !run.has_new_boot(node) {
+    let is_same_boot = !node.boot_id.is_empty() && node.boot_id == run.boot_id_before();
+    if !accept && failure::can_retry(run.input.record) && Run::is_ready(node) && is_same_boot {
         return failure::retry(run, by);
     }
     if !accept {

@@ -120,6 +120,18 @@ fn void_commit(run: &mut Run<'_>, node: &Node, grants: i64) {
     );
 }
 
+/// Held without a reboot: goes back to Returning, which voids the commit once kured has released its lock. kured waits
+/// for the reboot forever, and releases the lock only when it starts again.
+pub(super) fn allow_another_grant(run: &mut Run<'_>, by: &str) {
+    let kured = run.kured_mut();
+    kured.grants = kured.grants.min(MAX_GRANTS - 1);
+    kured.seen_lock.get_or_insert_default();
+    kured.lock_gone_since = None;
+    let why =
+        format!("{by} resumed the run: kured gets another grant once its pod has restarted and released the lock");
+    run.enter(Phase::Returning, why);
+}
+
 /// Pending: why the run must wait if kured's lock already names the node.
 pub(super) fn existing_lock_reason(run: &Run<'_>) -> Option<String> {
     match run.lock_names_target() {

@@ -178,9 +178,10 @@ impl Run<'_> {
             if self.status.cordon_off_at.is_some() { "It is not cordoned by maint" } else { "It stays cordoned" };
         let next_step = if outcome == Outcome::NodeOnHold.as_str() {
             format!("maint release {node}")
-        } else if outcome == Outcome::ActionFailed.as_str() {
+        } else if outcome == Outcome::ActionFailed.as_str() || outcome == Outcome::NodeDidNotReboot.as_str() {
             let retry = match (self.status.reboots, self.action()) {
                 (true, Ok(Action::Pod)) => "fix the cause, then retry with",
+                (true, Ok(Action::Kured)) => "fix the cause, restart kured's pod on the node, then retry with",
                 (true, _) => "reboot the node manually, then run",
                 (false, _) => "finish the work manually, then run",
             };

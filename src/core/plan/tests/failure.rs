@@ -91,6 +91,26 @@ fn resume_retries_a_failed_reboot() {
 }
 
 #[test]
+fn resume_gives_kured_another_grant_after_its_restart() {
+    use super::kured::kured_restarts;
+    let orders: [[fn(&mut Simulation); 2]; 2] = [[kured_restarts, resume], [resume, kured_restarts]];
+    for (failed, events) in [0, 1].into_iter().zip(orders) {
+        let mut sim = Simulation::new(by_kured());
+        sim.scene.install(|kured| (kured.commands_fail, kured.commands_do_nothing) = (failed, 1));
+        sim.run_until(Held, 1);
+        assert!(sim.status().outbox[1].text.contains("restart kured's pod"), "{}", sim.describe());
+        for event in events {
+            event(&mut sim);
+            for _ in 0..5 {
+                sim.advance();
+            }
+        }
+        assert_ends(&mut sim, "Succeeded Proven");
+        assert_eq!(sim.messages(), "started:info held:critical finished:info");
+    }
+}
+
+#[test]
 fn a_retry_is_subject_to_the_gates_and_to_the_boot_id() {
     let rows: [(fn(&mut Simulation), &str); 2] =
         [(other_down, "Failed OtherNodeUnavailable"), (power_loss, "Succeeded Proven")];

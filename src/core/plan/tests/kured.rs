@@ -55,6 +55,8 @@ pub(super) struct Kured {
     pub drains_fail: u32,
     pub restarts_draining: u32,
     pub commands_fail: u32,
+    /// How many more times its reboot command succeeds without a reboot.
+    pub commands_do_nothing: u32,
     /// The node or the lock was changed externally between two polls, which maint cannot prevent.
     pub changed_externally: bool,
     /// How often it took its lock.
@@ -79,6 +81,7 @@ impl Default for Kured {
             drains_fail: 0,
             restarts_draining: 0,
             commands_fail: 0,
+            commands_do_nothing: 0,
             changed_externally: false,
             acquired: 0,
             at: ProcessState::Idle,
@@ -265,7 +268,7 @@ impl Scene {
             self.schedule(later(at, 1), KuredEvent::Uncordon);
         } else if once(&mut kured.restarts_draining) || once(&mut kured.commands_fail) {
             self.restart(at);
-        } else {
+        } else if !once(&mut kured.commands_do_nothing) {
             self.scheduled.push((later(at, 1), Scheduled::NodeDown));
         }
     }
