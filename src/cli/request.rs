@@ -6,7 +6,7 @@ use std::io::IsTerminal as _;
 use anyhow::anyhow;
 use clap::Args;
 use maint_core::api::record::{Maintenance, MaintenanceSpec, Override};
-use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, QueryOrigin, Strategy, Trigger, names};
+use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, Strategy, Trigger, names};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
 use maint_core::jiff::SignedDuration;
@@ -168,7 +168,7 @@ pub fn is_kured_request(record: &Maintenance, node: &Node) -> bool {
 
 fn kured_query_annotation(record: &Maintenance) -> Option<&str> {
     let text = record.metadata.annotations.as_ref()?.get(names::ANNOTATION_ASKED)?;
-    LastQuery::parse(text).is_ok_and(|query| query.source == QueryOrigin::Kured).then_some(text)
+    LastQuery::parse(text).is_ok_and(|query| query.is_confirmed()).then_some(text)
 }
 
 /// Marks the node's pending Maintenances as superseded by `name`.

@@ -180,7 +180,7 @@ macro_rules! reason_table {
         /// GitOps would remove kured's lock.
         KuredLockStripped: No, "the lock that was set with kubectl to be removed";
         /// maint cannot confirm that kured requested a reboot of this node.
-        KuredWishUnconfirmed: Perhaps, "kured's annotation on the node, or a query from kured's own address";
+        KuredWishUnconfirmed: Perhaps, "a query that kured's address or metric confirms";
 
         // coredns-*
         /// The DNS Service is missing or has no endpoints.

@@ -76,6 +76,16 @@ pub struct LastQuery {
     pub epoch: i64,
     /// Where the query came from.
     pub source: QueryOrigin,
+    /// Whether kured's metric `kured_reboot_required` was 1. It is read only for a query from elsewhere.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reboot_required: bool,
+}
+
+impl LastQuery {
+    /// Whether the query's address or kured's metric shows that kured wants the reboot.
+    pub fn is_confirmed(&self) -> bool {
+        self.source == QueryOrigin::Kured || self.reboot_required
+    }
 }
 
 /// Where a query came from, based on the sender's address.

@@ -2,7 +2,7 @@
 //!
 //! Checks: the kured pod on the target, by the arguments that it was started with, because the template can differ
 //! during a rollout or after a change that restarted nothing. The gate applies if kured is installed and is the run's
-//! action. Outside a run, that action is assumed. The metric `kured_reboot_required` is not checked.
+//! action. Outside a run, that action is assumed.
 //!
 //! Gate `exclusive` reports other holders of kured's lock. This gate blocks if a deleted node leaves no free slot, or
 //! if another Maintenance has an entry: kured on that node may act on an earlier approval until it queries maint again.
@@ -12,10 +12,8 @@ use std::collections::BTreeSet;
 
 use super::support::reading::{document, installed, node_exists, required, was_failing};
 use super::{Draft, GateInput, GateSpec, Options};
-use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
-use crate::api::{
-    Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, QueryOrigin, Reason, SourceId, Status, Trigger,
-};
+use crate::api::names::ANNOTATION_ASKED;
+use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
@@ -292,13 +290,8 @@ pub(super) fn describe_other_maintenance(
     }
 }
 
-/// Checks that kured requested the reboot, by a recorded query or by its annotation on the node.
-fn check_reboot_request<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, maintenances: Option<&[&Maintenance]>) {
-    let Some(nodes) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
-    let node = nodes.iter().find(|node| node.metadata.name == input.target);
-    if node.is_some_and(|node| node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS)) {
-        return;
-    }
+/// Checks that kured requested the reboot, by a recorded query that its address or kured's metric confirmed.
+fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenances: Option<&[&Maintenance]>) {
     let record = maintenances.unwrap_or_default().iter().find(|record| is_own(input, &record.metadata.uid));
     let query = record.and_then(|record| {
         let text = record.metadata.annotations.get(ANNOTATION_ASKED)?;
@@ -306,15 +299,14 @@ fn check_reboot_request<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, mai
         document::<LastQuery>(draft, &object, &format!("metadata.annotations[{ANNOTATION_ASKED}]"), text)
     });
     let seen = match query {
-        Some(query) if query.source == QueryOrigin::Kured => return,
-        Some(query) => format!("the query at {} did not come from kured's pod or node", query.at),
+        Some(query) if query.is_confirmed() => return,
+        Some(query) => format!(
+            "the query at {} did not come from kured's pod or node, and kured's metric did not confirm it",
+            query.at
+        ),
         None => "no query from kured".to_owned(),
     };
-    let message = format!(
-        "cannot confirm that kured requested a reboot of {}: {seen}, and the node has no \
-         {ANNOTATION_KURED_IN_PROGRESS} annotation",
-        input.target
-    );
+    let message = format!("cannot confirm that kured requested a reboot of {}: {seen}", input.target);
     let evidence = Evidence::new(format!("Node {}", input.target), ANNOTATION_ASKED, seen, "a query from kured");
     draft.block(Reason::KuredWishUnconfirmed, message, evidence);
 }

@@ -1,14 +1,16 @@
 //! Turns kured's query into a reboot request, and records the query on the Maintenance.
 //!
 //! Queries are not authenticated, so any pod can send one. A query counts as a request only if a Ready kured pod runs
-//! on the node and a second signal, which the sender does not control, confirms it.
+//! on the node and a second signal, which the sender does not control, confirms it: the source address or
+//! kured's metric. kured's node annotation is no such signal, because it stays when the sentinel is removed.
 
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::response::{GO, QueryDecision};
-use super::{LockLocations, find_locks, query};
+use super::{Flag, LockLocations, find_locks, query, template_flags};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
 use crate::api::record::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Document as _, LastQuery, Outcome, QueryOrigin, Time, Trigger};
@@ -61,11 +63,16 @@ pub fn source_of(address: Option<&str>, node: &Node, pods: &[&Pod]) -> QueryOrig
     if !pods.is_empty() && address.is_some_and(known) { QueryOrigin::Kured } else { QueryOrigin::Elsewhere }
 }
 
-/// Whether a query is confirmed as a reboot request. `required` is kured's `kured_reboot_required` metric, if it was
-/// read.
-pub fn is_confirmed(node: &Node, pods: &[&Pod], source: QueryOrigin, required: Option<bool>) -> bool {
-    let annotated = node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS);
-    pods.iter().any(|pod| pod.is_ready()) && (required == Some(true) || annotated || source == QueryOrigin::Kured)
+/// Whether a query is confirmed as a reboot request. `required` is whether kured's `kured_reboot_required` is 1.
+pub fn is_confirmed(pods: &[&Pod], source: QueryOrigin, required: bool) -> bool {
+    pods.iter().any(|pod| pod.is_ready()) && (required || source == QueryOrigin::Kured)
+}
+
+/// The address of the metrics of the first Ready kured pod.
+pub fn metrics_address(facts: &Facts, pods: &[&Pod]) -> Option<SocketAddr> {
+    let pod = *pods.iter().find(|pod| pod.is_ready())?;
+    let port = template_flags(facts, &[pod])?.int(Flag::MetricsPort).ok()?;
+    Some(SocketAddr::new(pod.ips.first()?.parse().ok()?, port.try_into().ok()?))
 }
 
 /// Builds the Maintenance for kured's reboot request. Returns `None` if the node has an active Maintenance, its boot ID
@@ -147,12 +154,13 @@ fn maintenance_name(node: &str, boot: &str, attempts: usize, records: &[Maintena
 }
 
 /// The `maint.dev/asked` annotation to write, or `None` if no write is due. It is written immediately for a newer
-/// epoch, for the first query from kured itself in an epoch, and for a denial after an allow. Otherwise it is refreshed
-/// at most every ten minutes.
+/// epoch, for the first confirmed query and the first from kured itself in an epoch, and for a denial after an allow.
+/// Otherwise it is refreshed at most every ten minutes.
 pub fn query_annotation(
     record: &Maintenance,
     decision: &QueryDecision,
     source: QueryOrigin,
+    reboot_required: bool,
     now: Timestamp,
 ) -> Option<LastQuery> {
     if !query::tracks_queries(record) || record.spec.action != Action::Kured {
@@ -160,14 +168,15 @@ pub fn query_annotation(
     }
     let epoch = record.status.as_ref().and_then(|status| status.kured.as_ref()).map_or(0, |kured| kured.ask_epoch);
     let at = Time::from(now).instant().unwrap_or(now);
-    let latest = LastQuery { at, answer: decision.message(), epoch, source };
+    let latest = LastQuery { at, answer: decision.message(), epoch, source, reboot_required };
     let written = record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED));
     let Some(before) = written.and_then(|text| LastQuery::parse(text).ok()) else { return Some(latest) };
     let now_from_kured = before.source == QueryOrigin::Elsewhere && source == QueryOrigin::Kured;
+    let now_confirmed = latest.is_confirmed() && !before.is_confirmed();
     let now_denied = before.answer == GO && latest.answer != GO && source == before.source;
     let old = now.duration_since(before.at) >= REFRESH_INTERVAL && (source == before.source || now_from_kured);
     // Another replica may have written a newer epoch since this Maintenance was read.
-    let due = epoch > before.epoch || (epoch == before.epoch && (now_from_kured || now_denied || old));
+    let due = epoch > before.epoch || (epoch == before.epoch && (now_from_kured || now_confirmed || now_denied || old));
     due.then_some(latest)
 }
 

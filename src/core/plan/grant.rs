@@ -9,7 +9,7 @@ use super::closing::{can_grant_again, ensure_lock_released};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::sentinel;
 use crate::api::record::{Intent, KuredRecord, WithdrawnGrant};
-use crate::api::{Action, Document, LastQuery, QueryOrigin, Time, Trigger, after, names};
+use crate::api::{Action, Document, LastQuery, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
 use crate::kured::{Flags, LockLocation, LockLocations, template_flags};
 use crate::mutant;
@@ -199,7 +199,7 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
 pub(super) fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool {
     let annotated =
         node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS));
-    annotated || run.last_query().is_some_and(|query| query.source == QueryOrigin::Kured)
+    annotated || run.last_query().is_some_and(|query| query.is_confirmed())
 }
 
 /// A warning about the annotation that kured left on the node, if any.

@@ -84,7 +84,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
         return wait_or_time_out(run, &why);
     }
-    if let Some(why) = kured_commit::existing_lock_reason(run) {
+    if let Some(why) = kured_commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run)) {
         run.status.message = format!("{WAITS}{why}");
         run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
         return wait_or_time_out(run, &why);

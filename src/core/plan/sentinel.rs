@@ -87,6 +87,16 @@ pub(super) fn start_error(run: &Run<'_>, node: &Node) -> Option<String> {
     }
 }
 
+/// Pending: why a manual run must wait if only kured's annotation shows a request and maint cannot create a sentinel.
+/// The annotation may be stale, and the node would be drained for nothing.
+pub(super) fn unconfirmed_reason(run: &Run<'_>) -> Option<String> {
+    let relies_on_annotation = run.uses_kured()
+        && run.trigger() == Trigger::Manual
+        && !is_requested_by_kured(run, None)
+        && host_path(run).is_err();
+    relies_on_annotation.then(|| "no query has confirmed kured's annotation on the node yet".to_owned())
+}
+
 /// Acting, before kured's first query after the cordon: creates the sentinel. Returns true once it exists or is not
 /// needed.
 pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {

@@ -11,15 +11,16 @@ mod routes;
 #[cfg(test)]
 mod tests;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use maint_core::api::QueryOrigin;
+use maint_core::api::names::ANNOTATION_ASKED;
 use maint_core::api::record::Maintenance;
 use maint_core::config::Settings;
-use maint_core::facts::{Node, Observation, Pod};
+use maint_core::facts::Observation;
 use maint_core::kured::alerts::{Alerts, reboot_required};
 use maint_core::kured::query::{self, KuredQuery};
 use maint_core::kured::response::{QueryDecision, Reply};
@@ -46,8 +47,6 @@ const METRICS_TIMEOUT: Duration = Duration::from_millis(300);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_CONCURRENT_READS: usize = 32;
 const MAX_CONCURRENT_WRITES: usize = 8;
-/// Default of kured's `--metrics-port`.
-const METRICS_PORT: u16 = 8080;
 /// The maximum length of a node name, which is a DNS subdomain.
 const NAME_LIMIT: usize = 253;
 
@@ -203,8 +202,9 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let now = self.env.clock.now();
         let is_planned = query::active(&records).next().is_some();
         let listening: Vec<&Maintenance> = query::tracking_queries(&records).collect();
-        let has_update =
-            |source| listening.iter().any(|record| request::query_annotation(record, answer, source, now).is_some());
+        let has_update = |source| {
+            listening.iter().any(|record| request::query_annotation(record, answer, source, true, now).is_some())
+        };
         if is_planned && !has_update(QueryOrigin::Kured) && !has_update(QueryOrigin::Elsewhere) {
             return Ok(());
         }
@@ -214,45 +214,39 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let source = request::source_of(address, target, &pods);
         let addresses = pods.iter().flat_map(|pod| pod.ips.iter().cloned()).collect();
         self.cache().set_source(node, addresses, source);
+        // Read kured's metric only if it can change the result.
+        let required = source == QueryOrigin::Elsewhere
+            && (!is_planned || has_update(source))
+            && self.is_reboot_required(node, request::metrics_address(&facts, &pods)).await;
+        let query_for = |record: &Maintenance| request::query_annotation(record, answer, source, required, now);
         for record in &listening {
-            if let Some(query) = request::query_annotation(record, answer, source, now) {
+            if let Some(query) = query_for(record) {
                 self.port.record_query(record, &query).await.map_err(|error| error.to_string())?;
             }
         }
         mutant!(IgnoresRequests => return Ok(()));
-        if !is_planned && self.is_confirmed(target, &pods, source).await {
-            self.request_reboot(target, &records, now).await?;
-        }
-        Ok(())
-    }
-
-    async fn is_confirmed(&self, node: &Node, pods: &[&Pod], source: QueryOrigin) -> bool {
-        if request::is_confirmed(node, pods, source, None) {
-            return true;
-        }
-        // Read kured's metric only if it can change the result.
-        request::is_confirmed(node, pods, source, Some(true))
-            && request::is_confirmed(node, pods, source, self.fetch_reboot_required(&node.metadata.name, pods).await)
-    }
-
-    async fn request_reboot(&self, node: &Node, records: &[Maintenance], now: jiff::Timestamp) -> Result<(), String> {
-        let Some(record) = request::maintenance_for_kured(node, records, now) else { return Ok(()) };
+        let Some(mut record) = request::maintenance_for_kured(target, &records, now)
+            .filter(|_| request::is_confirmed(&pods, source, required))
+        else {
+            return Ok(());
+        };
+        // With the query in it, gate `kured` can confirm the request before kured's next period.
+        let query = query_for(&record).and_then(|query| serde_json::to_string(&query).ok());
+        record.metadata.annotations = query.map(|text| [(ANNOTATION_ASKED.to_owned(), text)].into());
         let created = self.port.create_pending(&record).await.map_err(|error| error.to_string())?;
         if created {
             let name = record.metadata.name.as_deref().unwrap_or_default();
-            tracing::info!(node = node.metadata.name, record = name, "created a reboot request from kured's query");
+            tracing::info!(node, record = name, "created a reboot request from kured's query");
         }
         Ok(())
     }
 
-    /// Reads `kured_reboot_required` from the first Ready kured pod.
-    async fn fetch_reboot_required(&self, node: &str, pods: &[&Pod]) -> Option<bool> {
-        let pod = pods.iter().find(|pod| pod.is_ready())?;
-        let address: IpAddr = pod.ips.first()?.parse().ok()?;
-        let url = format!("http://{}/metrics", std::net::SocketAddr::new(address, METRICS_PORT));
-        match self.env.clock.timeout(METRICS_TIMEOUT, self.fetch.get(&url)).await {
-            Ok(Ok((200, body))) => reboot_required(&String::from_utf8_lossy(&body), node),
-            _ => None,
+    /// Whether kured's metrics at this address have `kured_reboot_required` set to 1.
+    async fn is_reboot_required(&self, node: &str, address: Option<SocketAddr>) -> bool {
+        let Some(address) = address else { return false };
+        match self.env.clock.timeout(METRICS_TIMEOUT, self.fetch.get(&format!("http://{address}/metrics"))).await {
+            Ok(Ok((200, body))) => reboot_required(&String::from_utf8_lossy(&body), node) == Some(true),
+            _ => false,
         }
     }
 

@@ -26,7 +26,7 @@ use crate::random::Random;
 /// An address that belongs to no kured pod.
 const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 42, 7, 7));
 
-/// Makes kured's metrics unreachable, so maint trusts a query based on kured's annotation and address.
+/// Makes kured's metrics unreachable, so maint trusts a query based on its address only.
 pub struct NoMetrics;
 
 impl Fetch for NoMetrics {

@@ -414,7 +414,7 @@ fn unattended_run_needs_a_request_from_kured() {
         case.run =
             Some(RunContext { maintenance_uid: "u-2".into(), action: Some(Action::Kured), ..RunContext::default() });
     };
-    let rows: [Row; 6] = [
+    let rows: [Row; 7] = [
         (
             "no request",
             |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({}))],
@@ -438,10 +438,22 @@ fn unattended_run_needs_a_request_from_kured() {
             "did not come from kured's pod or node",
         ),
         (
-            "its annotation",
+            "a stale annotation",
             |w| {
                 w.named(SourceId::Nodes, "worker2")["metadata"]["annotations"] =
                     json!({"weave.works/kured-reboot-in-progress": ago(60)});
+                *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))];
+            },
+            Block,
+            KuredWishUnconfirmed,
+            "kured's metric did not confirm it",
+        ),
+        (
+            "its metric",
+            |w| {
+                let query = json!({"at": ago(60), "answer": "no", "source": "elsewhere", "rebootRequired": true});
+                *w.of(SourceId::Maintenances) =
+                    vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": query.to_string()}))];
             },
             Pass,
             Passed,

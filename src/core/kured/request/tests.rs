@@ -52,7 +52,7 @@ fn confirms_a_query_with_a_ready_pod_and_a_second_signal() {
         ("the node's address", &[pod()], Some("10.0.0.1"), false, None, true, true),
         ("another address", &[pod()], other, false, None, false, false),
         ("no address", &[pod()], None, false, None, false, false),
-        ("annotated", &[pod()], other, true, None, false, true),
+        ("only annotated", &[pod()], other, true, None, false, false),
         ("the metric says so", &[pod()], other, false, Some(true), false, true),
         ("the metric says no", &[pod()], other, false, Some(false), false, false),
         ("its own address, the metric says no", &[pod()], kured, false, Some(false), true, true),
@@ -72,7 +72,7 @@ fn confirms_a_query_with_a_ready_pod_and_a_second_signal() {
         let pods = kured_pods(&facts).expect(row);
         let source = source_of(address, &node, &pods);
         assert_eq!(source == QueryOrigin::Kured, from_kured, "{row}");
-        assert_eq!(is_confirmed(&node, &pods, source, metric), confirmed, "{row}");
+        assert_eq!(is_confirmed(&pods, source, metric == Some(true)), confirmed, "{row}");
     }
 }
 
@@ -207,15 +207,16 @@ fn writes_the_annotation_only_when_due() {
             status.kured = Some(crate::api::record::KuredRecord { ask_epoch: epoch, ..Default::default() });
         }
         record.metadata.annotations = before.map(|text| [(ANNOTATION_ASKED.to_owned(), text)].into());
-        let expected = due.then(|| LastQuery { at: now(), answer: decision.message(), epoch, source });
-        assert_eq!(query_annotation(&record, decision, source, now()), expected, "{row}");
+        let expected =
+            due.then(|| LastQuery { at: now(), answer: decision.message(), epoch, source, reboot_required: false });
+        assert_eq!(query_annotation(&record, decision, source, false, now()), expected, "{row}");
     }
     // A finished run whose withdrawn grant kured may still act on.
     let mut record = attempt("x", None, "Failed", 60);
     let closing = crate::api::record::WithdrawnGrant { taken_at: None, epoch: 2, pod: String::new(), used: false };
     record.status.as_mut().expect("one").kured =
         Some(crate::api::record::KuredRecord { ask_epoch: 2, closing: Some(closing), ..Default::default() });
-    let recorded = query_annotation(&record, &no, Kured, now()).map(|asked| (asked.epoch, asked.source));
+    let recorded = query_annotation(&record, &no, Kured, false, now()).map(|asked| (asked.epoch, asked.source));
     assert_eq!(recorded, Some((2, Kured)));
     assert_eq!(query::active(std::slice::from_ref(&record)).count(), 0);
     for (row, change) in [
@@ -224,6 +225,6 @@ fn writes_the_annotation_only_when_due() {
     ] {
         let mut record = attempt("x", None, "Acting", 60);
         change(&mut record);
-        assert_eq!(query_annotation(&record, &no, Kured, now()), None, "{row}");
+        assert_eq!(query_annotation(&record, &no, Kured, false, now()), None, "{row}");
     }
 }

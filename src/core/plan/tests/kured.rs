@@ -330,6 +330,7 @@ impl Scene {
                 answer: if go { "go".to_owned() } else { "wait".to_owned() },
                 epoch: kured.ask_epoch,
                 source: if elsewhere { QueryOrigin::Elsewhere } else { QueryOrigin::Kured },
+                reboot_required: false,
             };
             annotations.insert(names::ANNOTATION_ASKED.to_owned(), serde_json::to_string(&query).expect("JSON"));
         }

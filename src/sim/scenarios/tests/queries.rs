@@ -179,7 +179,7 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
             (&created[0]["spec"]["requestedBy"], &created[0]["spec"]["action"]),
             (&json!("kured"), &json!("kured"))
         );
-        // The next query finds the request and is recorded in its annotation.
+        // The request carries the query that created it. The next query finds the request.
         sleep(CACHE_EXPIRY).await;
         assert_eq!(two.query("n1", KURED).await, "maint: n1 is queued");
         two.settle().await;
@@ -187,7 +187,7 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
             serde_json::from_str(object::text(&records(&cluster)[0], "/metadata/annotations/maint.dev~1asked"))
                 .expect("JSON");
         assert_eq!((&asked["source"], &asked["epoch"]), (&json!("kured"), &json!(0)));
-        assert_eq!(asked["answer"], "maint: n1 is queued");
+        assert_eq!(asked["answer"], first);
     });
 }
 

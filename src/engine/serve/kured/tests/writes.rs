@@ -22,7 +22,7 @@ async fn a_forged_query_creates_no_maintenance() {
     let metric = |value: &str| format!("kured_reboot_required{{node=\"worker2\"}} {value}\n");
     let rows: [(&str, Option<IpAddr>, bool, Option<String>, bool); 7] = [
         ("kured's address", KURED, false, None, true),
-        ("the annotation", OTHER, true, None, true),
+        ("a stale annotation", OTHER, true, Some(metric("0")), false),
         ("the metric", OTHER, false, Some(metric("1")), true),
         ("nothing", OTHER, false, None, false),
         ("the metric says no", OTHER, false, Some(metric("0")), false),
@@ -110,4 +110,22 @@ async fn records_queries_in_a_finished_run_until_its_grant_is_closed() {
     fixture.query(KURED).await;
     let recorded = fixture.fake.writes().iter().filter(|write| write.starts_with("asked worker2-1 2 Kured ")).count();
     assert_eq!(recorded, 1, "{:?}", fixture.fake.writes());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_metric_at_kureds_port_confirms_a_pending_request() {
+    let fixture = Fixture::simulated();
+    let asked = json!({"at": fixture.env.clock.now(), "answer": "no", "epoch": 1, "source": "elsewhere"}).to_string();
+    fixture.change(|world| {
+        world.records[0]["status"]["phase"] = json!("Pending");
+        world.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": asked});
+        world.daemon_set["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--metrics-port=9000"]);
+    });
+    for (value, writes) in [(0, 0), (1, 1)] {
+        let page = Ok((200, format!("kured_reboot_required{{node=\"worker2\"}} {value}\n")));
+        *fixture.pages.responses.lock().expect("lock") = vec![(METRICS.replace("8080", "9000"), page)];
+        fixture.wait_for_rate_limit().await;
+        fixture.query(OTHER).await;
+        assert_eq!(fixture.fake.writes().len(), writes);
+    }
 }
