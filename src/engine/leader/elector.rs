@@ -123,15 +123,16 @@ impl Candidacy {
     }
 }
 
-/// Joins the leader election for the Lease in `store`.
+/// Joins the leader election for the Lease in `store`. See [`Candidacy::abstain`] for `abstains`.
 /// Fails if the settings are invalid.
 pub fn start_election<S: LeaseStore>(
     env: &Env,
     store: S,
     settings: &Election,
     pod: &str,
+    abstains: bool,
 ) -> Result<Candidacy, ElectionError> {
-    let (candidacy, work) = candidate(env, store, settings, pod)?;
+    let (candidacy, work) = candidate(env, store, settings, pod, abstains)?;
     env.tasks.spawn(work);
     Ok(candidacy)
 }
@@ -142,17 +143,20 @@ pub(super) fn candidate<S: LeaseStore>(
     store: S,
     settings: &Election,
     pod: &str,
+    abstains: bool,
 ) -> Result<(Candidacy, impl Future<Output = ()> + Send + 'static), ElectionError> {
     let limits = LeaseTiming::try_from(settings)?;
     // A restarted process gets a new identity, because requests from its predecessor may still arrive.
     let identity = format!("{pod}_{}", env.rng.suffix(10));
     let (shown, leadership) = watch::channel(Leadership::Unknown);
     let (commands, receiver) = mpsc::channel(8);
+    let event = Event { at: Duration::ZERO, wall: env.clock.now(), kind: EventKind::Abstain(abstains) };
+    let (state, _) = step(State::new(identity.clone(), limits), event);
     let elector = Elector {
         env: env.clone(),
         store: Arc::new(store),
         origin: env.clock.instant(),
-        state: State::new(identity.clone(), limits),
+        state,
         publisher: LeadershipPublisher(shown),
         in_flight: None,
         wake: None,

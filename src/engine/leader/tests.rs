@@ -157,6 +157,10 @@ impl Cluster {
     }
 
     fn replica(&self, pod: &str) -> Replica {
+        self.candidate(pod, false)
+    }
+
+    fn candidate(&self, pod: &str, abstains: bool) -> Replica {
         let store = FakeStore {
             api: Arc::clone(&self.api),
             clock: self.env.clock.clone(),
@@ -164,7 +168,8 @@ impl Cluster {
             cut: Arc::default(),
             failovers: Arc::default(),
         };
-        let (candidacy, work) = candidate(&self.env, store.clone(), &Election::default(), pod).expect("good settings");
+        let (candidacy, work) =
+            candidate(&self.env, store.clone(), &Election::default(), pod, abstains).expect("good settings");
         let stopped = Arc::new(AtomicBool::new(false));
         let work = Stoppable { stopped: Arc::clone(&stopped), inner: Box::pin(work) };
         let task = self.env.tasks.spawn(work).abort_handle();
@@ -341,6 +346,15 @@ async fn a_replica_that_abstains_hands_over() {
     let led = cluster.watch(60, &[&leader]).await;
     assert!(led[0].expect("leads again") > 25.0, "{led:?}");
     assert_eq!(leader.guard().expect("leads").term(), Term(7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_starts_abstaining_leaves_a_released_lease_to_a_later_one() {
+    let cluster = Cluster::new().released();
+    let first = cluster.candidate("a", true);
+    cluster.watch(1, &[&first]).await;
+    let led = cluster.watch(60, &[&first, &cluster.replica("b")]).await;
+    assert!(led[0].is_none() && led[1].is_some(), "{led:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,6 +30,8 @@ const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a follower checks for an active run on its own node.
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// How long that check may delay joining the election.
+const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many seconds a leader waits before the next hand-over if no other replica took the Lease.
 const HAND_OVER_PAUSE: i64 = 600;
 
@@ -89,14 +91,16 @@ where
         let names = receivers.iter().map(|receiver| receiver.name().to_owned()).collect();
         let (delivery, results) = start_delivery(&env, receivers);
         let dispatcher = Dispatcher::start(&env, delivery, names, results);
-        let candidacy = start_election(&env, lease, &settings.election, &pod)?;
+        // The election takes a released Lease at its first read, so decide this first. When in doubt, abstain.
+        let declines = env.clock.timeout(FIRST_CHECK_TIMEOUT, declines_lease(&ports, node.as_deref())).await;
+        let mut abstaining = declines.ok().flatten().unwrap_or(true);
+        let candidacy = start_election(&env, lease, &settings.election, &pod, abstaining)?;
         let metrics = health.metrics();
         let leader =
             LeaderContext { env: env.clone(), settings, ports, watches, reports, events, ticks, dispatcher, metrics };
         restore_term(&leader.ports, &leader.settings, &candidacy).await;
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
-        let mut abstaining = false;
         let mut handed_over_in: Option<Term> = None;
         let mut next_check = env.clock.instant();
         loop {
@@ -253,12 +257,17 @@ async fn update_abstention<O, F, R: Records>(
     node: Option<&str>,
     before: bool,
 ) -> bool {
-    let (Some(node), Ok(records)) = (node, ports.records.list(false).await) else { return before };
-    let now = plan::declines_lease(&records, node);
+    let Some(now) = declines_lease(ports, node).await else { return before };
     if now != before && candidacy.abstain(now).await.is_err() {
         return before;
     }
     now
+}
+
+/// Whether a run on this replica's node is active, or `None` if the Maintenances cannot be read.
+async fn declines_lease<O, F, R: Records>(ports: &Ports<O, F, R>, node: Option<&str>) -> Option<bool> {
+    let Some(node) = node else { return Some(false) };
+    Some(plan::declines_lease(&ports.records.list(false).await.ok()?, node))
 }
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms
