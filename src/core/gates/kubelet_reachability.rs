@@ -5,21 +5,23 @@
 //! `verify` and `settle` check all again.
 //!
 //! A failed path only warns in these cases:
-//! - At `verify`, it ends on another node that is not Ready. That blocks later runs but does not keep the target
-//!   cordoned.
+//! - At `verify`, its other end has failed: a node that is not Ready, an unhealthy kubelet, or an API server that is
+//!   down or not ready. That blocks later runs but does not keep the target cordoned, as long as one API server reaches
+//!   the target.
 //! - At `verify` and `settle`, it was already failing at the start.
 //! - It leads to a worker, and fewer than `max_unavailable` workers are affected. This never applies to the target, to
 //!   control-plane nodes or to an API server that does not respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::control_plane::serves;
 use super::support::nodes;
 use super::support::reading::{may_be_a_dump, required, required_value, was_failing};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
-use crate::facts::{Node, Observation};
+use crate::facts::{Facts, Node, Observation};
 use crate::matrix::diagnosis::{Context, ObservedCell, Shape, diagnose};
-use crate::matrix::{self, ApiServer, Cell, CellVerdict, Matrix};
+use crate::matrix::{self, ApiServer, Cell, CellVerdict, Matrix, Readiness};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::KubeletReachability,
@@ -182,6 +184,34 @@ fn expected_paths<'a>(
     paths
 }
 
+/// The API servers outside the target that are known to be down or not ready.
+pub(crate) fn failed_servers<'a>(facts: &'a Facts, target: &str) -> Vec<&'a ApiServer> {
+    let Some(target) = facts.nodes.good().find(|node| node.metadata.name == target) else { return Vec::new() };
+    let cells = facts.matrix.known().into_iter().flat_map(|matrix| &matrix.cells);
+    let down: BTreeSet<&str> =
+        cells.filter(|cell| cell.verdict == CellVerdict::ServerDown).map(|cell| cell.server.as_str()).collect();
+    let has_failed = |server: &ApiServer| {
+        matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. })
+            || down.contains(server.name.as_str())
+    };
+    facts.api_servers.known().into_iter().flatten().filter(|one| !serves(one, target) && has_failed(one)).collect()
+}
+
+/// Describes the failed end of a path, unless that is the target. `away` are the other nodes that are down.
+fn failed_end(path: &ExpectedPath<'_>, target: &str, away: &BTreeSet<&str>, servers: &[&ApiServer]) -> Option<String> {
+    let node = path.node.metadata.name.as_str();
+    if let Some(name) =
+        [Some(node), path.server.node.as_deref()].into_iter().flatten().filter(|end| away.contains(end)).min()
+    {
+        Some(format!("node {name} is not Ready"))
+    } else if servers.iter().any(|server| server.name == path.server.name) {
+        Some(format!("API server {} has failed", path.server.name))
+    } else {
+        (node != target && path.verdict() == CellVerdict::Unhealthy)
+            .then(|| format!("the kubelet of {node} is unhealthy"))
+    }
+}
+
 /// Marks the failed paths that only warn, with the reason.
 fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let away: BTreeSet<&str> = paths
@@ -199,14 +229,13 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let limit = input.settings.limits.max_unavailable;
     let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
+    let servers = failed_servers(input.facts, input.target);
+    let is_to_target = |path: &ExpectedPath<'_>| path.node.metadata.name == input.target;
+    let is_reached = paths.iter().any(|path| is_to_target(path) && path.verdict() == CellVerdict::Green);
     for path in paths.iter_mut().filter(|path| path.verdict() != CellVerdict::Green) {
-        let ends = [Some(path.node.metadata.name.as_str()), path.server.node.as_deref()];
-        let other_end = ends.into_iter().flatten().filter(|name| away.contains(name)).min();
-        path.exemption = match other_end {
-            Some(name) if input.moment == Moment::Verify => Some(format!(
-                "node {name} is not Ready, which blocks other runs but does not keep {} cordoned",
-                input.target
-            )),
+        let applies = input.moment == Moment::Verify && (is_reached || !is_to_target(path));
+        path.exemption = match applies.then(|| failed_end(path, input.target, &away, &servers)).flatten() {
+            Some(what) => Some(format!("{what}, which blocks other runs but does not keep {} cordoned", input.target)),
             _ if tolerated && worker(path) => {
                 Some(format!("tolerated while fewer than {limit} workers fail (max_unavailable)"))
             }

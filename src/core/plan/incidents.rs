@@ -1,5 +1,5 @@
-//! Records API outages and failures of other nodes during a run. Each causes a notification and appears in the run's
-//! result.
+//! Records API outages and failures of other nodes and API servers during a run. Each causes a notification and
+//! appears in the run's result.
 
 use jiff::Timestamp;
 
@@ -10,7 +10,8 @@ use crate::api::{MessageKind, Phase, Time};
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
-use crate::gates::{nodes, predicts_api_outage};
+use crate::gates::{failed_servers, nodes, predicts_api_outage};
+use crate::matrix::Readiness;
 
 /// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;
@@ -22,6 +23,7 @@ pub(super) fn record(run: &mut Run<'_>, phase: Phase) {
     // Before commit, a failing node ends the run with an outcome of its own.
     if phase.is_committed() {
         record_nodes(run);
+        end_server_incidents(run);
     }
 }
 
@@ -63,7 +65,9 @@ fn record_nodes(run: &mut Run<'_>) {
     let mut failed = Vec::new();
     for node in run.input.facts.nodes.good() {
         let (name, now) = (&node.metadata.name, run.input.now);
-        if let Some(known) = run.status.incidents.iter_mut().find(|incident| incident.node == *name) {
+        if let Some(known) =
+            run.status.incidents.iter_mut().find(|incident| incident.node == *name && !is_of_server(incident))
+        {
             known.ended_at = Run::is_ready(node).then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
         } else if has_failed(run, node)
             && run.status.incidents.iter().filter(|one| !one.node.is_empty()).count() < MAX_INCIDENTS
@@ -82,6 +86,42 @@ fn record_nodes(run: &mut Run<'_>) {
         let text = format!("{} became NotReady", failed.join(", "));
         run.warn(format!("{text} during the run"));
         notify(run, "critical", &text);
+    }
+}
+
+fn is_of_server(incident: &Incident) -> bool {
+    incident.kind == IncidentKind::ApiServerNotReady.as_str()
+}
+
+/// Records the other API servers that still fail once the target is verified. Earlier, a server can be briefly unready
+/// because the target's etcd member rejoins. A server on a node that is down is covered by that node's incident.
+pub(super) fn record_servers(run: &mut Run<'_>) {
+    let facts = run.input.facts;
+    for server in failed_servers(facts, run.node_name()) {
+        let is_node_down =
+            facts.nodes.good().any(|node| server.node.as_ref() == Some(&node.metadata.name) && nodes::is_down(node));
+        let known: Vec<&Incident> = run.status.incidents.iter().filter(|one| is_of_server(one)).collect();
+        if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|one| one.node == server.name) {
+            continue;
+        }
+        run.status.incidents.push(Incident {
+            kind: IncidentKind::ApiServerNotReady.to_string(),
+            node: server.name.clone(),
+            started_at: Time::from(run.input.now),
+            ended_at: None,
+        });
+        let text = format!("API server {} failed", server.name);
+        run.warn(format!("{text} during the run"));
+        notify(run, "critical", &format!("{text}, and no other run will start until it is ready"));
+    }
+}
+
+fn end_server_incidents(run: &mut Run<'_>) {
+    let servers = run.input.facts.api_servers.known().into_iter().flatten();
+    for server in servers.filter(|server| server.readiness == Readiness::Ready) {
+        for incident in run.status.incidents.iter_mut().filter(|one| is_of_server(one) && one.node == server.name) {
+            incident.ended_at.get_or_insert_with(|| Time::from(run.input.now));
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use super::before_commit::record_return;
 use super::held;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, canary, settle};
+use super::{Effect, canary, incidents, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Time, after};
 use crate::facts::{Item, Node, Observation};
@@ -150,6 +150,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
     if run.status.green_sweeps < needed {
         return run.requeue_in(run.settings().sweep_interval_seconds.clamp(1, POLL_SECONDS));
     }
+    incidents::record_servers(run);
     if held::hold_if_node_on_hold(run, node, "verified") {
         return;
     }

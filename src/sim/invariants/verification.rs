@@ -47,6 +47,17 @@ fn peers_are_ready(objects: &Objects, path: &str, name: &str, now: Timestamp) ->
     })
 }
 
+/// Whether a broken path is explained by another node's unhealthy kubelet, or by another API server whose failure the
+/// run has reported. Neither keeps the target cordoned.
+fn has_failed_elsewhere(record: &Value, path: &str, name: &str) -> bool {
+    let Some((server, rest)) = path.split_once(" -> ") else { return false };
+    let mut incidents = record.at("/status/incidents").and_then(Value::as_array).into_iter().flatten();
+    let is_reported =
+        incidents.any(|one| object::text(one, "/kind") == "APIServerNotReady" && object::text(one, "/node") == server);
+    (is_reported && server != name)
+        || rest.split_once(": ").is_some_and(|(node, verdict)| node != name && verdict.starts_with("unhealthy"))
+}
+
 fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Timestamp) -> Option<String> {
     let (from, to) = (phase(before), phase(after));
     if from == to || !views::in_flight(before) || !is_set(before, "/status/committedAt") {
@@ -66,7 +77,9 @@ fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Tim
         return Some(format!("its boot ID is still {boot}"));
     }
     let paths = after.at("/status/matrix/broken").and_then(Value::as_array).into_iter().flatten();
-    let broken = paths.filter_map(Value::as_str).find(|path| peers_are_ready(objects, path, name, now));
+    let broken = paths.filter_map(Value::as_str).find(|path| {
+        peers_are_ready(objects, path, name, now) && !(from == "Verifying" && has_failed_elsewhere(after, path, name))
+    });
     if matches!(to, "Uncordoning" | "Succeeded")
         && let Some(path) = broken
     {
@@ -151,6 +164,16 @@ pub(super) mod tests {
             update_status(history, |status| {
                 status["phase"] = json!("Uncordoning");
                 status["matrix"] = json!({"broken": ["n2 -> n1: broken"]});
+            });
+        }),
+        ("uncordoned after reporting another API server", false, |history| {
+            committed(history, "Verifying");
+            reboot(history);
+            history.wait(120);
+            update_status(history, |status| {
+                status["phase"] = json!("Uncordoning");
+                status["matrix"] = json!({"broken": ["n2 -> n1: server-down"]});
+                status["incidents"] = json!([{"kind": "APIServerNotReady", "node": "n2"}]);
             });
         }),
         ("uncordoned with a broken path", true, |history| {

@@ -13,6 +13,8 @@ crate::api::names! {
         NoLeader = "NoLeader",
         /// Another node stopped being Ready.
         NodeNotReady = "NodeNotReady",
+        /// Another API server was down or not ready when the target was verified.
+        ApiServerNotReady = "APIServerNotReady",
     }
 }
 
@@ -20,9 +22,9 @@ crate::api::names! {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Incident {
-    /// APIOutage, NoLeader or NodeNotReady.
+    /// APIOutage, NoLeader, NodeNotReady or APIServerNotReady.
     pub kind: String,
-    /// The node that failed, for NodeNotReady.
+    /// The node or API server that failed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub node: String,
     /// When maint first observed it, RFC 3339 UTC.

@@ -558,23 +558,46 @@ fn a_server_outside_the_cluster_has_no_diagonal() {
 
 #[test]
 fn only_a_reachable_path_passes() {
-    // Give each cell every verdict in turn, or remove it. Only a reachable path may pass.
+    // Give each cell every verdict in turn, or remove it. Only a reachable path may pass, or at `verify` one whose
+    // other end has failed.
     for moment in [Moment::Start, Moment::Verify, Moment::Settle] {
         for index in 0..9 {
             for verdict in CellVerdict::ALL.iter().copied().map(Some).chain([None]) {
                 let mut case = case(moment, ALL_REACHABLE);
                 let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
+                let cell = &value.cells[index];
+                let passes = match verdict {
+                    Some(CellVerdict::Green) => true,
+                    Some(CellVerdict::Unhealthy) => moment == Moment::Verify && cell.node != "worker2",
+                    Some(CellVerdict::ServerDown) => moment == Moment::Verify && cell.server != "worker2",
+                    _ => false,
+                };
                 match verdict {
                     Some(verdict) => value.cells[index].verdict = verdict,
                     None => drop(value.cells.remove(index)),
                 }
                 let finding = case.evaluate(&GATE);
-                assert_eq!(
-                    finding.blocks(),
-                    verdict != Some(CellVerdict::Green),
-                    "{moment} {index} {verdict:?}: {finding:?}"
-                );
+                assert_eq!(finding.blocks(), !passes, "{moment} {index} {verdict:?}: {finding:?}");
             }
         }
     }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_failure_elsewhere_does_not_keep_the_target_cordoned() {
+    use Status::{Block, Warn};
+    fn starting(case: &mut Case) {
+        if let Observation::Known { value, .. } = &mut case.facts.api_servers {
+            value[0].readiness = Readiness::NotReady { failing: vec![] };
+        }
+    }
+    check(Moment::Verify, &[
+        ("another API server is down", &["ddd", "...", "..."], UNCHANGED, Warn, APIServerUnreachable, "API server worker1 has failed, which blocks other runs"),
+        ("another API server is not ready", &["???", "...", "..."], starting, Warn, KubeletPathUnknown, "API server worker1 has failed"),
+        ("another kubelet is unhealthy", &["..u", "..u", "..u"], UNCHANGED, Warn, KubeletUnhealthy, "the kubelet of worker3 is unhealthy"),
+        ("the target's kubelet is unhealthy", &[".u.", ".u.", ".u."], UNCHANGED, Block, KubeletUnhealthy, ""),
+        ("no server has reached the target", &["ddd", ".?.", "ddd"], UNCHANGED, Block, APIServerUnreachable, ""),
+    ]);
+    check(Moment::Settle, &[("the run does not end", &["ddd", "...", "..."], UNCHANGED, Block, APIServerUnreachable, "")]);
 }

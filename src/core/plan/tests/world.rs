@@ -46,6 +46,8 @@ pub(super) struct Cluster {
     pub unreadable: BTreeSet<SourceId>,
     /// One path of the matrix is broken.
     pub broken_path: bool,
+    /// The API server of worker3 is down, while its node is Ready.
+    pub server_down: bool,
     /// Writes to nodes fail.
     pub writes_fail: bool,
     pub canary: super::canary::CanaryBehavior,
@@ -63,6 +65,7 @@ impl Default for Cluster {
             rejects_pods: false,
             unreadable: BTreeSet::new(),
             broken_path: false,
+            server_down: false,
             writes_fail: false,
             canary: super::canary::PASSING,
         }
@@ -189,12 +192,20 @@ impl Scene {
         facts.own_pods = pods(SourceId::OwnPods);
         facts.workload_pods = pods(SourceId::WorkloadPods);
         facts.replica_pods = pods(SourceId::WorkloadPods);
-        facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready, Readiness::Ready]);
+        let third = if self.cluster.server_down {
+            Readiness::Unreachable { detail: "refused".into() }
+        } else {
+            Readiness::Ready
+        };
+        facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready, third]);
         if let Observation::Known { at, .. } = &mut facts.api_servers {
             *at = self.now;
         }
         let mut matrix = healthy_matrix();
         matrix.swept_at = self.now;
+        for cell in matrix.cells.iter_mut().filter(|cell| self.cluster.server_down && cell.server == "worker3") {
+            cell.verdict = CellVerdict::ServerDown;
+        }
         if self.cluster.broken_path {
             let cell = matrix.cells.iter_mut().find(|cell| cell.server == "worker1" && cell.node == TARGET);
             let cell = cell.expect("a cell");
