@@ -1,6 +1,7 @@
 //! Reboot requests from the node annotation `maint.dev/reboot-requested`.
 //!
-//! The write that uncordons the node also removes the annotation.
+//! The write that releases the node after its reboot also removes the annotation. A run that backs out, or is not meant
+//! to reboot, leaves it for the next window.
 
 use std::collections::BTreeSet;
 

@@ -25,7 +25,7 @@ pub enum Effect {
         /// The run and term that own the cordon.
         owner: Owner,
     },
-    /// Uncordons the node and removes maint's annotations in one request, guarded by `resource_version`.
+    /// Uncordons the node and removes the owner annotation in one request, guarded by `resource_version`.
     Uncordon {
         /// The node.
         node: String,
@@ -135,6 +135,8 @@ pub enum Effect {
 pub struct NodeCleanup {
     /// The labels to set.
     pub labels: BTreeMap<String, String>,
+    /// Whether to remove the annotation `maint.dev/reboot-requested`.
+    pub clears_request: bool,
 }
 
 /// The pod that a preflight check stands in for.

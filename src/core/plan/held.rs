@@ -125,7 +125,10 @@ pub(super) fn release_node(run: &mut Run<'_>, node: &Node, keep_cordon: bool) ->
     let (node_name, resource_version) = (node.metadata.name.clone(), node.metadata.resource_version.clone());
     mutant!(LeavesTheCordon => let keep_cordon = true);
     let uncordons = run.may_uncordon(node) && !keep_cordon;
-    let cleanup = NodeCleanup { labels: labels::to_set(run, node, node.unschedulable && !uncordons) };
+    // Without a reboot, only an operator who accepts the node ends its request.
+    let is_accepted = run.status.reboots && run.status.phase != Phase::BackingOut;
+    let clears_request = run.has_new_boot(node) || is_accepted;
+    let cleanup = NodeCleanup { labels: labels::to_set(run, node, node.unschedulable && !uncordons), clears_request };
     run.emit(if uncordons {
         Effect::Uncordon { node: node_name, resource_version, cleanup }
     } else {

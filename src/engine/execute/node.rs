@@ -18,7 +18,6 @@ pub(super) fn patch(effect: &Effect) -> Option<Value> {
         }
         Effect::Uncordon { resource_version, cleanup, .. } => {
             let mut patch = release_patch(resource_version, cleanup);
-            patch["metadata"]["annotations"][names::ANNOTATION_REBOOT_REQUESTED] = Value::Null;
             patch["spec"] = json!({"unschedulable": null});
             Some(patch)
         }
@@ -33,6 +32,9 @@ pub(super) fn patch(effect: &Effect) -> Option<Value> {
 /// Builds the merge patch that removes the owner annotation.
 fn release_patch(resource_version: &str, cleanup: &NodeCleanup) -> Value {
     let mut metadata = json!({"resourceVersion": resource_version, "annotations": {names::ANNOTATION_OWNER: null}});
+    if cleanup.clears_request {
+        metadata["annotations"][names::ANNOTATION_REBOOT_REQUESTED] = Value::Null;
+    }
     if !cleanup.labels.is_empty() {
         metadata["labels"] = json!(cleanup.labels);
     }
@@ -64,12 +66,16 @@ mod tests {
     }
 
     #[test]
-    fn uncordon_removes_the_reboot_request() {
-        let cleanup = NodeCleanup { labels: [("lb".to_owned(), "on".to_owned())].into() };
-        let effect = Effect::Uncordon { node: "worker2".into(), resource_version: "8".into(), cleanup };
-        let body = patch(&effect).expect("a node effect");
-        assert_eq!(body["metadata"]["labels"], json!({"lb": "on"}));
-        assert!(body["spec"]["unschedulable"].is_null());
-        assert!(body["metadata"]["annotations"]["maint.dev/reboot-requested"].is_null());
+    fn uncordon_applies_only_the_requested_cleanup() {
+        let uncordon =
+            |cleanup| patch(&Effect::Uncordon { node: "worker2".into(), resource_version: "8".into(), cleanup });
+        let mut expected = json!({
+            "metadata": {"resourceVersion": "8", "annotations": {"maint.dev/owner": null}}, "spec": {"unschedulable": null},
+        });
+        assert_eq!(uncordon(NodeCleanup::default()).as_ref(), Some(&expected));
+        expected["metadata"]["labels"] = json!({"lb": "on"});
+        expected["metadata"]["annotations"]["maint.dev/reboot-requested"] = Value::Null;
+        let cleanup = NodeCleanup { labels: [("lb".to_owned(), "on".to_owned())].into(), clears_request: true };
+        assert_eq!(uncordon(cleanup), Some(expected));
     }
 }

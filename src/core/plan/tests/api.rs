@@ -134,6 +134,9 @@ impl Scene {
     }
 
     fn clean_up(&mut self, node: &str, cleanup: &NodeCleanup) {
+        if cleanup.clears_request {
+            self.annotate(node, names::ANNOTATION_REBOOT_REQUESTED, None);
+        }
         for (key, value) in &cleanup.labels {
             self.find(node).expect("a node")["metadata"]["labels"][key] = json!(value);
         }

@@ -174,3 +174,28 @@ fn request_starts_after_the_first_ends() {
     assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
     assert!(sim.scene.world.of(SourceId::ActionPods).is_empty());
 }
+
+#[test]
+fn reboot_request_stays_until_the_node_has_rebooted() {
+    use super::table::{cancel, does_not_reboot, healthy, no_reboot_needed, other_down, reboot, restart, uncordon};
+    use super::world::{Scene, TARGET};
+    use crate::api::names::ANNOTATION_REBOOT_REQUESTED;
+    let rows: [(_, fn(&mut Scene), _, fn(&mut Simulation), bool); 6] = [
+        (reboot(), healthy, Phase::Draining, other_down, true),
+        (reboot(), healthy, Phase::Draining, cancel, true),
+        (restart(), no_reboot_needed, Phase::Returning, |_| {}, true),
+        (reboot(), healthy, Phase::Returning, |_| {}, false),
+        (reboot(), healthy, Phase::Verifying, uncordon, false),
+        (reboot(), does_not_reboot, Phase::Held, super::table::cancel_accept, false),
+    ];
+    for (request, setup, phase, event, stays) in rows {
+        let mut sim = Simulation::new(request);
+        setup(&mut sim.scene);
+        sim.scene.annotate(TARGET, ANNOTATION_REBOOT_REQUESTED, Some("kernel".into()));
+        sim.run_until(phase, 0);
+        event(&mut sim);
+        sim.run();
+        let left = sim.scene.find(TARGET).unwrap()["metadata"]["annotations"][ANNOTATION_REBOOT_REQUESTED].is_string();
+        assert_eq!((sim.done, left), (true, stays), "{}", sim.describe());
+    }
+}
