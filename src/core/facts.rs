@@ -93,6 +93,8 @@ macro_rules! declare_facts {
             pub matrix: Observation<Matrix>,
             /// Firing alerts, if an alert source is configured.
             pub alerts: Listed<Alert>,
+            /// Pending and firing alerts, if `[kured] prometheus` is set.
+            pub kured_alerts: Listed<Alert>,
             /// The results of the custom gates.
             pub custom: custom::CustomResults,
         }
@@ -106,7 +108,7 @@ macro_rules! declare_facts {
             /// Fills every list that `check` reads. `target_pods` gets the pods of all nodes.
             ///
             /// Sources that only a run reads (`action_pods`, `canary_pods`, `unscheduled_pods`, `own_pods`,
-            /// `workload_pods`, `replica_pods`) and live-only sources (`api_servers`, `matrix`, `alerts`) are left unchanged.
+            /// `workload_pods`, `replica_pods`) and live-only sources (`api_servers`, `matrix`, alerts) are left unchanged.
             pub fn fill(&mut self, from: &mut impl ListSource) {
                 $(match InDump::$dump {
                     InDump::Required => self.$field = from.list(&<$type>::$spec),

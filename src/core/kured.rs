@@ -1,7 +1,6 @@
 //! Integration with kured: its version, flags and window, the location and formats of its lock, how maint holds that
 //! lock, and how maint responds to kured's queries.
 
-pub mod alerts;
 mod command_line;
 mod duration;
 pub mod filter;
@@ -14,6 +13,7 @@ mod labels;
 mod lint;
 mod location;
 pub mod lock;
+pub mod metrics;
 pub mod query;
 pub mod release;
 pub mod request;
@@ -28,6 +28,7 @@ pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
 pub use installation::{Installation, installations, pods_of, template_flags};
+pub(crate) use lint::host_of;
 pub use lint::{ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_flags, validate_url};
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,

@@ -153,7 +153,10 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
             }
         }
         if sources.remove(&SourceId::Alerts) {
-            facts.alerts = alerts::read(&self.fetch, &self.clock, &self.settings).await;
+            facts.alerts = alerts::read(&self.fetch, &self.clock, self.settings.alerts.endpoint()).await;
+        }
+        if sources.remove(&SourceId::KuredAlerts) {
+            facts.kured_alerts = alerts::read(&self.fetch, &self.clock, self.settings.kured.endpoint()).await;
         }
         let of_kured = sources.remove(&SourceId::KuredPods);
         let of_network = sources.remove(&SourceId::NetworkAgentPods);
@@ -182,7 +185,13 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     }
 
     async fn observe_around(&self, wanted: &Wanted) -> Facts {
-        let dependent = [SourceId::KuredPods, SourceId::CnpgPods, SourceId::NetworkAgentPods, SourceId::Alerts];
+        let dependent = [
+            SourceId::KuredPods,
+            SourceId::CnpgPods,
+            SourceId::NetworkAgentPods,
+            SourceId::Alerts,
+            SourceId::KuredAlerts,
+        ];
         if wanted.needs_probes() || dependent.iter().any(|source| wanted.sources.contains(source)) {
             // These sources depend on all nodes, on other lists, or on servers outside the API.
             return self.observe(wanted).await;

@@ -181,6 +181,8 @@ macro_rules! reason_table {
         KuredLockStripped: No, "the lock that was set with kubectl to be removed";
         /// maint cannot confirm that kured requested a reboot of this node.
         KuredWishUnconfirmed: Perhaps, "a query that kured's address or metric confirms";
+        /// The Prometheus in `[kured] prometheus` has active alerts.
+        KuredAlertActive: Perhaps, "the alerts to resolve, or their names in [kured] ignore_alerts";
 
         // coredns-*
         /// The DNS Service is missing or has no endpoints.

@@ -145,6 +145,8 @@ macro_rules! declare_source_ids {
                 Matrix = "matrix",
                 /// Firing alerts, from an Alertmanager or a Prometheus. Live only.
                 Alerts = "alerts",
+                /// Pending and firing alerts from `[kured] prometheus`. Live only.
+                KuredAlerts = "kured-alerts",
                 /// Results of the custom gates for moment `start`.
                 CustomAtStart = "custom-at-start",
                 /// Results of the custom gates for moment `handover`.

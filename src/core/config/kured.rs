@@ -9,13 +9,21 @@ pub struct KuredSettings {
     /// Host names that kured's `--prometheus-url` can use to reach maint, in addition to `maint`, `maint.NAMESPACE` and
     /// `maint.NAMESPACE.svc...`.
     pub hosts: Vec<String>,
-    /// URL of a Prometheus (`http://host:port`) whose alerts also block reboots, as if kured queried it directly, or
-    /// empty. A failed query also blocks.
+    /// URL of a Prometheus (`http://host:port`) whose alerts block runs that use kured, or empty. A failed query
+    /// also blocks.
     pub prometheus: String,
     /// Names of alerts that do not block. maint's own alerts never block.
     pub ignore_alerts: Vec<String>,
     /// The pod that creates kured's sentinel file when a user requests a reboot.
     pub sentinel: SentinelPod,
+}
+
+impl KuredSettings {
+    /// Returns the server type and the URL of kured's own query, or `None` if no Prometheus is configured.
+    pub fn endpoint(&self) -> Option<(&'static str, String)> {
+        let base = self.prometheus.trim_end_matches('/');
+        (!base.is_empty()).then(|| ("Prometheus", format!("{base}/api/v1/query?query=ALERTS")))
+    }
 }
 
 /// The pod that creates kured's sentinel file on a node.

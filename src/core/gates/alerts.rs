@@ -67,15 +67,21 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(format!("no blocking alerts in {backend} ({count} firing)"))
 }
 
+/// Whether an alert never blocks, whatever its severity.
+pub(super) fn is_ignored(input: &GateInput<'_>, alert: &Alert) -> bool {
+    let name = alert.name();
+    let of_target = name == IGNORED_ON_TARGET && alert.labels.get("node").is_some_and(|node| node == input.target);
+    let is_listed = ALWAYS_IGNORED.contains(&name) || input.settings.alerts.ignore.iter().any(|one| one == name);
+    alert.is_own() || is_listed || of_target
+}
+
 fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {
-    let (settings, name) = (&input.settings.alerts, alert.name());
+    let settings = &input.settings.alerts;
     let label = |key: &str| alert.labels.get(key).map(String::as_str);
-    let of_target = name == IGNORED_ON_TARGET && label("node") == Some(input.target);
-    let ignored = ALWAYS_IGNORED.contains(&name) || settings.ignore.iter().any(|one| one == name) || of_target;
     // An alert without a severity matches every severity.
     let severe = settings.severities.is_empty()
         || label("severity").is_none_or(|severity| settings.severities.iter().any(|one| one == severity));
-    !alert.is_own() && !ignored && severe
+    !is_ignored(input, alert) && severe
 }
 
 fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {

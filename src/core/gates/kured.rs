@@ -2,11 +2,13 @@
 //!
 //! Checks: the kured pod on the target, by the arguments that it was started with, because the template can differ
 //! during a rollout or after a change that restarted nothing. The gate applies if kured is installed and is the run's
-//! action. Outside a run, that action is assumed.
+//! action. Outside a run, that action is assumed. The alerts of `[kured] prometheus` count too.
 //!
 //! Gate `exclusive` reports other holders of kured's lock. This gate blocks if a deleted node leaves no free slot, or
 //! if another Maintenance has an entry: kured on that node may act on an earlier approval until it queries maint again.
 //! At `settle`, for any action, the run must have nothing left in any lock except its own entry.
+
+mod alerts;
 
 use std::collections::BTreeSet;
 
@@ -25,7 +27,7 @@ use crate::kured::{
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Kured,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
+    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances, SourceId::KuredAlerts],
     reasons: &[
         Reason::KuredPodNotReady,
         Reason::KuredRollingOut,
@@ -45,11 +47,15 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KuredLockStripped,
         Reason::KuredLockUnreadable,
         Reason::KuredWishUnconfirmed,
+        Reason::KuredAlertActive,
     ],
     default_policy: Policy::Require,
     doc: "kured will reboot the node, and only when maint allows it",
     check,
-    options: Options::DEFAULT,
+    options: Options {
+        unused_at: |moment| if moment == Moment::Settle { &[SourceId::KuredAlerts] } else { &[] },
+        ..Options::DEFAULT
+    },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -78,6 +84,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         summary = check_target_pod(input, &mut draft, &pods);
         let flags = pods.iter().filter(|pod| is_on_target(input, pod)).find_map(|pod| pod.flags());
         notes.extend(flags.as_ref().and_then(labels_note));
+        notes.extend(alerts::check(input, &mut draft, flags.as_ref()));
     }
     if input.moment == Moment::Start && input.trigger == Trigger::Unattended && input.run.is_some() {
         check_reboot_request(input, &mut draft, maintenances.as_deref());

@@ -11,7 +11,6 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::alerts::Alerts;
 use super::lock::Lock;
 use super::response::QueryDecision;
 use super::{LockLocations, find_locks, hold, request};
@@ -47,23 +46,12 @@ pub struct KuredQuery<'a> {
     pub now: Timestamp,
 }
 
-/// Decides from the cluster state. An allow is still subject to the upstream Prometheus; see [`apply_alerts`].
+/// Decides from the cluster state.
 pub fn decide(query: &KuredQuery<'_>) -> QueryDecision {
     mutant!(GoWithoutGrant => return QueryDecision::Allow);
     match evaluate(query) {
         Ok(()) => QueryDecision::Allow,
         Err(decision) => decision,
-    }
-}
-
-/// Turns an allow into a denial if the upstream Prometheus has alerts or fails. Other decisions are unchanged.
-pub fn apply_alerts(decision: QueryDecision, alerts: &Alerts) -> QueryDecision {
-    match (decision, alerts) {
-        (QueryDecision::Allow, Alerts::Failed(why)) => QueryDecision::error(why),
-        (QueryDecision::Allow, Alerts::Known(names)) if !names.is_empty() => {
-            QueryDecision::deny(format!("active Prometheus alerts: {}", Alerts::format_names(names)))
-        }
-        (decision, _) => decision,
     }
 }
 

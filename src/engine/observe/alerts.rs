@@ -1,8 +1,7 @@
-//! Reads the firing alerts from Alertmanager or Prometheus.
+//! Reads alerts from Alertmanager or Prometheus.
 
 use std::time::Duration;
 
-use maint_core::config::Settings;
 use maint_core::facts::{Alert, FailureKind, Listed, Observation};
 
 use crate::client::Fetch;
@@ -12,8 +11,8 @@ use crate::runtime::Clock;
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Queries the configured server, if there is one.
-pub(super) async fn read(fetch: &impl Fetch, clock: &Clock, settings: &Settings) -> Listed<Alert> {
-    let Some((server, url)) = settings.alerts.endpoint() else { return Observation::NotAsked };
+pub(super) async fn read(fetch: &impl Fetch, clock: &Clock, endpoint: Option<(&str, String)>) -> Listed<Alert> {
+    let Some((server, url)) = endpoint else { return Observation::NotAsked };
     let at = clock.now();
     let failed = |kind, why: String| {
         let detail = format!("cannot query {server}: {why}");
@@ -65,8 +64,7 @@ mod tests {
         for (row, alerts, answer, urls, expected) in rows {
             let (env, _owner) = env();
             let script = Script(answer, Mutex::default());
-            let settings = Settings { alerts, ..Settings::default() };
-            let got = match read(&script, &env.clock, &settings).await {
+            let got = match read(&script, &env.clock, alerts.endpoint()).await {
                 Observation::NotAsked => "not asked".to_owned(),
                 Observation::Known { value, .. } => format!("known {}", value.len()),
                 Observation::Failed { kind, .. } => kind.to_string(),

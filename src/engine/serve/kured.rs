@@ -21,7 +21,7 @@ use maint_core::api::names::ANNOTATION_ASKED;
 use maint_core::api::record::Maintenance;
 use maint_core::config::Settings;
 use maint_core::facts::Observation;
-use maint_core::kured::alerts::{Alerts, reboot_required};
+use maint_core::kured::metrics::reboot_required;
 use maint_core::kured::query::{self, KuredQuery};
 use maint_core::kured::response::{QueryDecision, Reply};
 use maint_core::kured::{filters_alerts, request};
@@ -39,8 +39,6 @@ use cache::{Admission, QueryCache};
 
 /// The time limit for a response. kured's client has no timeout, so a late response would stall its loop.
 pub const BUDGET: Duration = Duration::from_millis(800);
-/// The part of the budget that the upstream Prometheus may use.
-const ALERTS_TIMEOUT: Duration = Duration::from_millis(500);
 /// The timeout for reading kured's own metrics, which happens in the background.
 const METRICS_TIMEOUT: Duration = Duration::from_millis(300);
 /// The timeout for the writes that result from a query.
@@ -121,7 +119,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         answer
     }
 
-    /// Reads the cluster and decides. Before a grant, also checks the upstream Prometheus.
+    /// Reads the cluster and decides.
     async fn evaluate(&self, node: &str) -> (QueryDecision, QuerySnapshot) {
         let view = self.port.snapshot(node).await;
         if matches!(view.facts.daemon_sets, Observation::Known { .. }) {
@@ -131,37 +129,15 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
             Ok(records) => records,
             Err(why) => return (QueryDecision::error(why), view),
         };
-        let decide = || {
-            query::decide(&KuredQuery {
-                node,
-                facts: &view.facts,
-                records,
-                settings: &self.settings,
-                mode: self.settings.mode.as_str(),
-                now: self.env.clock.now(),
-            })
-        };
-        let mut answer = decide();
-        if answer == QueryDecision::Allow {
-            let alerts = self.alerts().await;
-            // The grant may have expired in the meantime.
-            answer = query::apply_alerts(decide(), &alerts);
-        }
+        let answer = query::decide(&KuredQuery {
+            node,
+            facts: &view.facts,
+            records,
+            settings: &self.settings,
+            mode: self.settings.mode.as_str(),
+            now: self.env.clock.now(),
+        });
         (answer, view)
-    }
-
-    /// Queries Prometheus before each grant. The result is never cached.
-    async fn alerts(&self) -> Alerts {
-        let base = self.settings.kured.prometheus.trim_end_matches('/');
-        if base.is_empty() {
-            return Alerts::NotConfigured;
-        }
-        let url = format!("{base}/api/v1/query?query=ALERTS");
-        match self.env.clock.timeout(ALERTS_TIMEOUT, self.fetch.get(&url)).await {
-            Ok(Ok((status, body))) => Alerts::parse(status, &body, &self.settings.kured),
-            Ok(Err(why)) => Alerts::Failed(format!("cannot query Prometheus: {why}")),
-            Err(late) => Alerts::Failed(format!("cannot query Prometheus: {late}")),
-        }
     }
 
     /// Records the query in the background. If too many writes are in progress, the next query records it instead.

@@ -250,6 +250,42 @@ fn reports_what_kured_does_after_its_lock() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn checks_the_alerts_of_the_upstream_prometheus() {
+    use {Moment::*, Status::*};
+    let evaluate = |moment: Moment, mutate: Mutation, alerts| evaluate(mutate, |case| {
+        case.settings.kured.prometheus = "http://prometheus.shop:9090".into();
+        case.settings.kured.ignore_alerts = vec!["Known".into()];
+        let workloads = vec![crate::api::record::WorkloadRecord { namespace: "shop".into(), ..Default::default() }];
+        let run = RunContext { workloads, addresses_before: vec!["10.0.0.2".into()], ..RunContext::default() };
+        (case.moment, case.run, case.facts.kured_alerts) = (moment, (moment == Handover).then_some(run), alerts);
+    });
+    let rows: [(Moment, Mutation, &str, &str, (&str, &str), Status); 11] = [
+        (Start, |_| {}, "DiskFull", "firing", ("namespace", "shop"), Block),
+        (Start, |_| {}, "DiskFull", "pending", ("job", "x"), Block),
+        (Start, |w| args(w, &["--alert-firing-only"]), "DiskFull", "pending", ("job", "x"), Pass),
+        (Start, |_| {}, "Watchdog", "firing", ("job", "x"), Pass),
+        (Start, |_| {}, "Known", "firing", ("job", "x"), Pass),
+        (Handover, |_| {}, "KubePodNotReady", "pending", ("job", "x"), Pass),
+        (Handover, |_| {}, "KubePodNotReady", "firing", ("namespace", "shop"), Pass),
+        (Handover, |_| {}, "VolumeDegraded", "firing", ("namespace", "longhorn-system"), Pass),
+        (Handover, |_| {}, "TargetDown", "firing", ("instance", "10.0.0.2:9100"), Pass),
+        (Handover, |_| {}, "TargetDown", "firing", ("instance", "10.0.0.3:9100"), Block),
+        (Handover, |_| {}, "KubePodNotReady", "firing", ("namespace", "bank"), Block),
+    ];
+    for (moment, mutate, name, state, (key, value), status) in rows {
+        let alert = crate::facts::Alert::item(&json!({"metric": {"alertname": name, "alertstate": state, key: value}}));
+        let finding = evaluate(moment, mutate, Observation::Known { value: vec![alert], at: now() });
+        assert_eq!((finding.status, finding.message.ends_with(name)), (status, status == Block), "{moment} {name} {value}");
+    }
+    let failed = || Observation::Failed { kind: FailureKind::Transport, detail: "refused".into(), at: now() };
+    let rows = [(Start, failed(), Unknown), (Handover, failed(), Warn), (Start, Observation::NotAsked, Pass), (Handover, Observation::NotAsked, Unknown)];
+    for (moment, alerts, status) in rows {
+        assert_eq!(evaluate(moment, |_| {}, alerts).status, status, "{moment}");
+    }
+}
+
+#[test]
 fn checks_the_lock() {
     use {Reason::*, Status::*};
     let rows: [Row; 14] = [

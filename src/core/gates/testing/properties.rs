@@ -33,6 +33,7 @@ fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
     }
     match source {
         SourceId::Alerts => by.list(&mut facts.alerts),
+        SourceId::KuredAlerts => by.list(&mut facts.kured_alerts),
         SourceId::ApiServers => by.probe(&mut facts.api_servers),
         SourceId::Matrix => by.probe(&mut facts.matrix),
         SourceId::CustomAtStart | SourceId::CustomAtHandover | SourceId::CustomAtVerify | SourceId::CustomAtSettle => {

@@ -399,20 +399,3 @@ fn allows_when_all_preconditions_hold() {
         assert_eq!(case.decide(), QueryDecision::Allow, "{row}");
     }
 }
-
-#[test]
-fn alerts_can_only_deny() {
-    let no = QueryDecision::deny("a");
-    let known = |names: &[&str]| Alerts::Known(names.iter().map(|name| (*name).to_owned()).collect());
-    let rows = [
-        (QueryDecision::Allow, Alerts::NotConfigured, QueryDecision::Allow),
-        (QueryDecision::Allow, known(&[]), QueryDecision::Allow),
-        (QueryDecision::Allow, known(&["A", "B"]), QueryDecision::deny("active Prometheus alerts: A, B")),
-        (QueryDecision::Allow, Alerts::Failed("down".into()), QueryDecision::error("down")),
-        (no.clone(), known(&[]), no.clone()),
-        (no.clone(), Alerts::Failed("down".into()), no),
-    ];
-    for (decision, alerts, expected) in rows {
-        assert_eq!(apply_alerts(decision, &alerts), expected, "{alerts:?}");
-    }
-}

@@ -81,34 +81,6 @@ async fn an_invalid_node_name_causes_no_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn queries_prometheus_only_before_a_grant() {
-    let url = "http://prometheus:9090/api/v1/query?query=ALERTS".to_owned();
-    let vector = |samples: &str| {
-        Ok((200, format!(r#"{{"status":"success","data":{{"resultType":"vector","result":[{samples}]}}}}"#)))
-    };
-    let alert = r#"{"metric":{"alertname":"NodeDown","alertstate":"pending"},"value":[1,"1"]}"#;
-    let rows: [(&str, Option<Result<(u16, String), String>>, &str); 5] = [
-        ("no alerts", Some(vector("")), "go"),
-        ("an alert", Some(vector(alert)), "maint: active Prometheus alerts: NodeDown"),
-        ("refused", Some(Err("refused".to_owned())), "maint: cannot query Prometheus: refused"),
-        ("500", Some(Ok((500, String::new()))), "maint: Prometheus returned HTTP 500 with a body that is not JSON"),
-        ("hangs", None, "maint: cannot query Prometheus: no response within 0.5s"),
-    ];
-    for (row, answer, expected) in rows {
-        let prometheus = |settings: &mut Settings| settings.kured.prometheus = "http://prometheus:9090/".to_owned();
-        let fixture = Fixture::new(crate::testing::env(), prometheus);
-        fixture.pages.responses.lock().expect("lock").extend(answer.map(|answer| (url.clone(), answer)));
-        let started = fixture.env.clock.instant();
-        assert_eq!(verdict(&fixture.handler.respond("worker2", KURED).await), expected, "{row}");
-        assert!(fixture.env.clock.instant().duration_since(started) <= BUDGET, "{row}");
-        fixture.wait_for_rate_limit().await;
-        fixture.change(|world| world.records[0]["status"]["intent"] = Value::Null);
-        assert_ne!(fixture.query(KURED).await, "go", "{row}");
-        assert_eq!(fixture.pages.requests.lock().expect("lock").len(), 1, "{row}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn refusals_are_errors_if_kured_filters_alerts() {
     let fixture = Fixture::simulated();
     fixture.change(|world| {

@@ -1,0 +1,72 @@
+//! Checks the alerts of `[kured] prometheus`, the server that kured queried before it queried maint.
+//!
+//! kured queries it before the cordon and counts pending alerts unless `--alert-firing-only` is set (`ActiveAlerts` in
+//! `pkg/blockers/prometheus.go`). The check at `start` does the same. At `handover`, whatever the drain may have caused
+//! does not count: pending alerts, and alerts about the target or a namespace that lost pods.
+
+use std::collections::BTreeSet;
+
+use crate::api::{Evidence, Moment, Reason, SourceId, Status};
+use crate::facts::{Alert, Observation};
+use crate::gates::alerts::is_ignored;
+use crate::gates::support::reading::{may_be_a_dump, required};
+use crate::gates::{Draft, GateInput};
+use crate::kured::{Flag, Flags, host_of};
+
+/// The maximum number of alert names in a message.
+const MAX_NAMES: usize = 5;
+
+/// Adds a problem if alerts block the reboot. Returns a note if they could not be evaluated.
+pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: Option<&Flags>) -> Option<String> {
+    let settings = &input.settings.kured;
+    if settings.prometheus.is_empty() {
+        return None;
+    }
+    let is_drained = input.moment == Moment::Handover;
+    let namespace = host_of(&settings.prometheus).split('.').nth(1);
+    match &input.facts.kured_alerts {
+        Observation::NotAsked if may_be_a_dump(input) => {
+            return Some("the alerts of [kured] prometheus were not evaluated, which needs a live query".to_owned());
+        }
+        // The drain may have evicted Prometheus itself.
+        Observation::Failed { detail, .. } if is_drained && namespace.is_some_and(|one| lost_pods(input, one)) => {
+            let message = format!("{detail}; this does not block, because the drain evicted pods of its namespace");
+            let evidence = Evidence::new(SourceId::KuredAlerts.as_str(), "read", "failed", "a response");
+            draft.warn(Reason::KuredAlertActive, message, evidence);
+            return None;
+        }
+        _ => {}
+    }
+    let firing_only = is_drained || flags.is_some_and(|flags| flags.bool(Flag::AlertFiringOnly) == Ok(true));
+    let counts = |alert: &&Alert| {
+        let is_pending = alert.labels.get("alertstate").is_some_and(|state| state == "pending");
+        !(is_ignored(input, alert)
+            || settings.ignore_alerts.iter().any(|name| name == alert.name())
+            || (firing_only && is_pending)
+            || (is_drained && may_be_caused_by_drain(input, alert)))
+    };
+    let alerts = required(draft, SourceId::KuredAlerts, &input.facts.kured_alerts)?;
+    let names: BTreeSet<&str> = alerts.into_iter().filter(counts).map(Alert::name).collect();
+    if !names.is_empty() {
+        let message = format!("[kured] prometheus has active alerts: {}", crate::text::list(&names, MAX_NAMES));
+        let evidence = names.iter().map(|name| Evidence::new(format!("Alert {name}"), "state", "active", "inactive"));
+        draft.add(Status::Block, Reason::KuredAlertActive, message, None, evidence.collect());
+    }
+    None
+}
+
+fn may_be_caused_by_drain(input: &GateInput<'_>, alert: &Alert) -> bool {
+    let is_target = |value: &str| {
+        let host = host_of(value).trim_matches(['[', ']']);
+        host == input.target || input.run.is_some_and(|run| run.addresses_before.iter().any(|one| one == host))
+    };
+    alert.labels.iter().any(|(key, value)| {
+        // Longhorn's instance manager is evicted too, but is not among the run's workloads.
+        is_target(value)
+            || (key.ends_with("namespace") && (lost_pods(input, value) || *value == input.settings.longhorn.namespace))
+    })
+}
+
+fn lost_pods(input: &GateInput<'_>, namespace: &str) -> bool {
+    input.run.is_some_and(|run| run.workloads.iter().any(|workload| workload.namespace == namespace))
+}
