@@ -16,7 +16,13 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     // The replicas of a detached volume are stopped, so they do not fail.
     let attached =
         selection.volumes.iter().filter(|one| one.state == "attached" && one.metadata.deletion_timestamp.is_none());
-    problems.extend(attached.filter_map(|volume| check_volume(system, &mut scheduler, node, volume)));
+    // Most obstacles affect every volume, so list each only once.
+    let mut listed = Vec::new();
+    for mut problem in attached.filter_map(|volume| check_volume(system, &mut scheduler, node, volume)) {
+        problem.evidence.retain(|one| !listed.contains(one));
+        listed.extend(problem.evidence.iter().cloned());
+        problems.push(problem);
+    }
 }
 
 fn check_volume<'a>(
