@@ -29,7 +29,7 @@ names! {
         Succeeded = "Succeeded",
         /// The run failed and maint's changes are reverted.
         Failed = "Failed",
-        /// The run was canceled and maint's changes are reverted.
+        /// The run was cancelled and maint's changes are reverted.
         Cancelled = "Cancelled",
     }
 }
@@ -89,7 +89,7 @@ names! {
         NodeOnHold = "NodeOnHold",
         /// Another node failed or was cordoned.
         OtherNodeUnavailable = "OtherNodeUnavailable",
-        /// A user canceled the run.
+        /// A user cancelled the run.
         Cancelled = "Cancelled",
         /// A newer request replaced this one.
         Superseded = "Superseded",

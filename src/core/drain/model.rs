@@ -62,7 +62,7 @@ impl World {
         assert!(!self.replaced.contains(&eviction.uid), "evicted a pod that was already replaced: {eviction:?}");
         let Some(pod) = pod else { return EvictionResponse::Gone };
         assert_eq!(text(&pod, "/spec/nodeName"), NODE, "sent to a pod of another node");
-        assert!(pod["metadata"]["deletionTimestamp"].is_null(), "sent to a pod that is ending");
+        assert!(pod["metadata"]["deletionTimestamp"].is_null(), "sent to a pod that is terminating");
         match self.next_behavior() {
             Behavior::Transient => return EvictionResponse::Transient { message: "500".to_owned() },
             Behavior::Throttle => return EvictionResponse::Throttled { retry_after_seconds: Some(1) },

@@ -169,10 +169,10 @@ impl WaitReason {
     /// together.
     pub fn summary(&self) -> String {
         match self {
-            Self::Terminating { due, .. } => format!("is ending, due {due}"),
+            Self::Terminating { due, .. } => format!("is terminating, due {due}"),
             Self::Stuck { due, .. } => format!("is stuck terminating, due {due}"),
-            Self::InFlight | Self::Evicting => "is asked to go".to_owned(),
-            Self::Accepted => "was asked to go".to_owned(),
+            Self::InFlight | Self::Evicting => "is being evicted".to_owned(),
+            Self::Accepted => "was evicted".to_owned(),
             Self::Wave { first } => format!("waits for the pods before it ({first})"),
             Self::Unevictable(why) => format!("is not evicted: it {why}"),
             Self::Completion => "is left to run to completion".to_owned(),

@@ -167,7 +167,7 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurren
 }
 
 /// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
-/// the next node, so the user should investigate first. A node whose run was canceled waits for the next window.
+/// the next node, so the user should investigate first. A node whose run was cancelled waits for the next window.
 fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
     for record in runs {
         let object = format!("Maintenance {}", record.metadata.name);
@@ -186,7 +186,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, run
             draft.add(Status::Block, Reason::WindowStopped, message, record.held_at, vec![evidence]);
         } else if record.node_name == input.target && record.phase == Phase::Cancelled {
             let message =
-                format!("{object} was canceled in window {id}{outcome}; the next attempt is in the next window");
+                format!("{object} was cancelled in window {id}{outcome}; the next attempt is in the next window");
             let evidence =
                 Evidence::new(&object, "status.phase", record.phase.as_str(), "no earlier attempt in this window");
             draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);

@@ -196,7 +196,7 @@ fn check_canceled(record: &Maintenance) -> Result<(), QueryDecision> {
         return Ok(());
     }
     if let Some(cancel) = &record.spec.cancel {
-        return Err(QueryDecision::deny(format!("{node}: canceled by {}", cancel.by)));
+        return Err(QueryDecision::deny(format!("{node}: cancelled by {}", cancel.by)));
     }
     if let Some(newer) = &record.spec.superseded_by {
         return Err(QueryDecision::deny(format!("{node}: superseded by {newer}")));

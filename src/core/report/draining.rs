@@ -7,7 +7,7 @@ use crate::text::sanitize;
 /// Marks a pod that waits for an earlier wave, whose name follows. See [`crate::drain::Wait`].
 const BEHIND: &str = " waits for the pods before it (";
 /// Mark pods that are being evicted. They do not count as blocked until they are overdue.
-const LEAVING: [&str; 3] = [" is ending, due ", " is asked to go", " was asked to go"];
+const LEAVING: [&str; 3] = [" is terminating, due ", " is being evicted", " was evicted"];
 
 /// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,7 +111,7 @@ mod tests {
     fn reports_count_wave_and_blocked_pod() {
         let blocked =
             "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: it needs 2 healthy pods and has 2";
-        let ending = "shop/web-1 is ending, due 2026-11-30T01:00:50Z";
+        let ending = "shop/web-1 is terminating, due 2026-11-30T01:00:50Z";
         let behind =
             |wave: &str| format!("kube-system/dns waits for the pods before it ({wave}), since 2026-11-30T01:00:00Z");
         let (ordinary, ordered) = (behind("ordinary"), behind("ordinary (order 3)"));

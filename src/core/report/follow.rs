@@ -241,7 +241,7 @@ mod tests {
             });
             follow.new_lines(&run, at(time))
         };
-        let ending = "shop/web-1 is ending, due 2026-11-30T01:00:50Z";
+        let ending = "shop/web-1 is terminating, due 2026-11-30T01:00:50Z";
         let blocked = "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: it needs 2";
         assert!(new_lines(8, &[ending], "01:00:10").is_empty(), "the timeline already shows the start");
         assert!(new_lines(7, &[ending], "01:00:11").is_empty(), "one pod");

@@ -54,7 +54,7 @@ async fn held_pod(cluster: &Arc<Cluster>, run: &[(&str, u64)]) -> Result<Drain> 
     lone_pod(&client, "held", &json!({ "finalizers": ["test/hold"] })).await?;
     ready(&client, "held").await?;
     let drain = Drain::start(cluster, run, "").await?;
-    drain.wait_only_left("held", &["is ending", "waiting for finalizers (test/hold)"]).await?;
+    drain.wait_only_left("held", &["is terminating", "waiting for finalizers (test/hold)"]).await?;
     Ok(drain)
 }
 
@@ -81,7 +81,7 @@ async fn finalizer_is_reported_as_stuck(cluster: Arc<Cluster>) -> Result<()> {
 /// The finalizer is never removed. maint does not force the deletion and rolls back.
 async fn finalizer_stays(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 15)]).await?;
-    drain.ensure_deadline_failure(&["case-drain/held is ending", "waiting for finalizers (test/hold)"]).await?;
+    drain.ensure_deadline_failure(&["case-drain/held is terminating", "waiting for finalizers (test/hold)"]).await?;
     let evictions = drain.evictions("held")?;
     ensure!(
         evictions.len() == 1 && accepted(&evictions[0]),

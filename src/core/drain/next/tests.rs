@@ -102,7 +102,7 @@ fn selects_evictions_and_wait_reasons() {
         (
             "a terminating pod",
             cluster(vec![terminating("a", 20), web("b")], vec![]),
-            "[b] a is ending, due 2026-11-30T01:00:20Z".into(),
+            "[b] a is terminating, due 2026-11-30T01:00:20Z".into(),
         ),
         (
             "a pod on another node is ignored",
@@ -117,7 +117,7 @@ fn selects_evictions_and_wait_reasons() {
         (
             "also while those are ending",
             cluster(vec![critical("dns"), terminating("a", 20)], vec![]),
-            "[] a is ending, due 2026-11-30T01:00:20Z; dns waits for the pods before it (ordinary)".into(),
+            "[] a is terminating, due 2026-11-30T01:00:20Z; dns waits for the pods before it (ordinary)".into(),
         ),
         (
             "but not while only a budget holds them",
@@ -185,14 +185,14 @@ fn reports_why_an_overdue_pod_remains() {
         json!({"metadata": {"deletionTimestamp": "2026-11-30T01:00:00Z", "finalizers": ["example.com/x"]}}),
     );
     let rows: Vec<(&str, Value, bool, i64, &str)> = vec![
-        ("not yet", terminating("a", 0), true, 59, "a is ending, due 2026-11-30T01:00:00Z"),
-        ("a finalizer, in its time", finalizer.clone(), true, -1, "a is ending, due 2026-11-30T01:00:00Z"),
+        ("not yet", terminating("a", 0), true, 59, "a is terminating, due 2026-11-30T01:00:00Z"),
+        ("a finalizer, in its time", finalizer.clone(), true, -1, "a is terminating, due 2026-11-30T01:00:00Z"),
         (
             "a finalizer, past its time",
             finalizer.clone(),
             true,
             0,
-            "a is ending, due 2026-11-30T01:00:00Z: waiting for finalizers (example.com/x)",
+            "a is terminating, due 2026-11-30T01:00:00Z: waiting for finalizers (example.com/x)",
         ),
         (
             "a minute",
@@ -367,18 +367,15 @@ fn accepted_and_in_flight_evictions_count_against_the_budget() {
     assert_eq!(describe(&first), "[a b] c waits for its turn in budget shop/web");
     history.sent(&first.send[0]);
     let flying = decide(&cluster, &history, 1);
-    assert_eq!(describe(&flying), "[b] a is asked to go; c waits for its turn in budget shop/web");
+    assert_eq!(describe(&flying), "[b] a is being evicted; c waits for its turn in budget shop/web");
     // The eviction was accepted after the budget was read, so the budget does not reflect it.
     history.record(result_for(&first, "a", EvictionResponse::Accepted, 1));
-    assert_eq!(
-        describe(&decide(&cluster, &history, 1)),
-        "[b] a was asked to go; c waits for its turn in budget shop/web"
-    );
+    assert_eq!(describe(&decide(&cluster, &history, 1)), "[b] a was evicted; c waits for its turn in budget shop/web");
     // The budget was read again, so its status is current.
-    assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was asked to go");
+    assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was evicted");
     history.sent(&first.send[1]);
     history.not_sent(&first.send[1]);
-    assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was asked to go", "it was not sent after all");
+    assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was evicted", "it was not sent after all");
 }
 
 #[test]
@@ -417,7 +414,7 @@ fn evicts_stateful_set_pods_one_at_a_time() {
         (
             "one ends",
             with(first_ends, set(3, 2, "1")),
-            "[] db-0 is ending, due 2026-11-30T01:00:30Z; db-1 waits for StatefulSet db: another of its pods is \
+            "[] db-0 is terminating, due 2026-11-30T01:00:30Z; db-1 waits for StatefulSet db: another of its pods is \
              evicted first",
         ),
         (
@@ -559,7 +556,7 @@ fn reports_an_unschedulable_replacement() {
             plain.to_owned(),
         ),
         (
-            "it is ending",
+            "it is terminating",
             of(vec![pending("db-0", "db", json!({"metadata": {"deletionTimestamp": "2026-11-30T01:00:00Z"}}))], vec![]),
             plain.to_owned(),
         ),

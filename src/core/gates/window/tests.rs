@@ -213,15 +213,15 @@ fn evaluates_windows() {
             "window nightly has been open",
         ),
         (
-            "this node's run was canceled",
+            "this node's run was cancelled",
             with_run_status(case(OPEN), "worker2", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
             Block,
             WindowTried,
-            "Maintenance run-1 was canceled in window nightly-2026-11-29 (Cancelled); the next attempt is in \
+            "Maintenance run-1 was cancelled in window nightly-2026-11-29 (Cancelled); the next attempt is in \
              the next window",
         ),
         (
-            "another node's run was canceled",
+            "another node's run was cancelled",
             with_run_status(case(OPEN), "worker1", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
             Pass,
             Passed,

@@ -250,7 +250,7 @@ const DENIED: &[Row] = &[
         "annotation maint.dev/hold of worker2 is not a valid hold document: expected value at line 1 column 1; \
          run `maint release worker2`",
     ),
-    ("cancelled", |c| c.record["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}), "worker2: canceled by anna"),
+    ("cancelled", |c| c.record["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}), "worker2: cancelled by anna"),
     ("superseded", |c| c.record["spec"]["supersededBy"] = json!("worker2-x"), "worker2: superseded by worker2-x"),
     (
         "being deleted",

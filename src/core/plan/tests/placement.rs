@@ -234,7 +234,7 @@ fn own_pod_is_evicted_last() {
         ("others first", &[("maint-1", false), ("web-0", false), ("web-1", false)], &["web-0", "web-1"]),
         ("they are ending", &[("maint-1", false), ("web-0", true)], &[]),
         ("they are gone", &[("maint-1", false)], &["maint-1"]),
-        ("it is ending", &[("maint-1", true)], &[]),
+        ("it is terminating", &[("maint-1", true)], &[]),
     ];
     for (name, pods, expected) in rows {
         let documents = pods.iter().map(|(name, ending)| {
