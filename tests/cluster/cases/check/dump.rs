@@ -14,7 +14,7 @@ use crate::harness::longhorn::Volume;
 use crate::harness::{Cluster, wait};
 
 /// The kinds to save, one file each.
-const KINDS: [&str; 28] = [
+const KINDS: [&str; 29] = [
     "nodes",
     "leases",
     "daemonsets",
