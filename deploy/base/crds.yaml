@@ -785,10 +785,10 @@ spec:
                       type: string
                     kind:
                       default: ""
-                      description: APIOutage, NoLeader or NodeNotReady.
+                      description: APIOutage, NoLeader, NodeNotReady or APIServerNotReady.
                       type: string
                     node:
-                      description: The node that failed, for NodeNotReady.
+                      description: The node or API server that failed.
                       type: string
                     startedAt:
                       default: ""
@@ -856,7 +856,9 @@ spec:
                     type: object
                   grants:
                     default: 0
-                    description: The number of grants that kured has used. The limit is two.
+                    description: >-
+                      The number of grants that kured has used. The limit is two, and `maint resume`
+                      returns one.
                     format: int64
                     type: integer
                   heldSince:
@@ -882,6 +884,13 @@ spec:
                       kured's pods on the node at the time of the grant, as comma-separated
                       `uid/restarts`.
                     type: string
+                  postRebootLabels:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      kured's `--post-reboot-node-labels`, once kured has taken its lock. maint sets
+                      them when it uncordons the node.
+                    type: object
                   seenLock:
                     description: >-
                       The last observed `created` time of the node's entry in kured's lock. Set if

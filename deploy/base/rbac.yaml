@@ -9,7 +9,7 @@ metadata:
 rules:
   # read by the gates
   - apiGroups: [""]
-    resources: [nodes, services, pods, persistentvolumes]
+    resources: [nodes, services, pods, persistentvolumes, namespaces]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -58,6 +58,10 @@ rules:
     verbs: [list]
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cilium-config]
     verbs: [list]
   - apiGroups: [maint.dev]
     resources: [maintenances, maintenancereports]
@@ -299,7 +303,7 @@ metadata:
 rules:
   # read by the gates
   - apiGroups: [""]
-    resources: [nodes, services, pods, persistentvolumes]
+    resources: [nodes, services, pods, persistentvolumes, namespaces]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -348,6 +352,10 @@ rules:
     verbs: [list]
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cilium-config]
     verbs: [list]
   - apiGroups: [maint.dev]
     resources: [maintenances, maintenancereports]

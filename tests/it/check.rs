@@ -131,12 +131,6 @@ fn every_file_of_the_dump_is_needed() {
         let (_folder, path) = copied_dump();
         fs::remove_file(path.join(&name)).expect("removed");
         let run = maint(&["check", "worker2", "--from", &path.display().to_string(), "--now", "2026-11-30T01:00:00Z"]);
-        if let Some(kind) = name.strip_suffix("webhookconfigurations.yaml") {
-            // These files only feed a warning, so a missing one is a warning too.
-            let warning = format!("ObservationFailed: cannot read {kind}-webhooks");
-            assert!(run.code == 0 && run.stdout.contains(&warning), "without {name}: {run}");
-            continue;
-        }
         assert_eq!(run.code, 4, "without {name}: {run}");
         let all = maint(&["check", "--from", &path.display().to_string(), "--now", "2026-11-30T01:00:00Z"]);
         assert!(all.code == 4 || all.code == 3, "without {name}: {all}");

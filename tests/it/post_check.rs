@@ -95,7 +95,7 @@ fn missing_data_is_unknown_and_invalid_flags_are_rejected() {
     std::fs::remove_file(path.join("daemonsets.yaml")).expect("it was there");
     let run = maint(&["post-check", "--from", &path.display().to_string()]);
     assert_eq!(run.code, 4, "{run}");
-    assert!(run.stdout.starts_with("UNKNOWN because of network-agent (ObservationFailed), 1 more"), "{run}");
+    assert!(run.stdout.starts_with("UNKNOWN because of network-agent (ObservationFailed), 2 more"), "{run}");
     assert!(run.stdout.contains("\n  ? daemon-sets           ObservationFailed"), "{run}");
     for arguments in [
         &["check", "--from", DUMP, "-o", "markdown"][..],

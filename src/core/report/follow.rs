@@ -224,7 +224,7 @@ mod tests {
         let mut follow = Follow::from_start(at("01:00:00"));
         let mut run = record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1s")]);
         let entries = follow.new_lines(&run, at("01:00:10"));
-        assert_eq!(entries, ["+10 Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1s"]);
+        assert_eq!(entries, ["+10s Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1s"]);
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeRebuilding", "for 2s")];
         assert!(follow.new_lines(&run, at("01:00:11")).is_empty(), "only its age changed");
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeFaulted", "lost")];
@@ -245,11 +245,11 @@ mod tests {
         let blocked = "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: it needs 2";
         assert!(new_lines(8, &[ending], "01:00:10").is_empty(), "the timeline already shows the start");
         assert!(new_lines(7, &[ending], "01:00:11").is_empty(), "one pod");
-        assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+12 Draining: 2 of 8 pods evicted"]);
-        let expected = format!("+20 Draining: 2 of 8 pods evicted; {blocked}");
+        assert_eq!(new_lines(6, &[ending], "01:00:12"), ["+12s Draining: 2 of 8 pods evicted"]);
+        let expected = format!("+20s Draining: 2 of 8 pods evicted; {blocked}");
         assert_eq!(new_lines(6, &[ending, blocked], "01:00:20"), [expected]);
         assert!(new_lines(5, &[blocked], "01:00:21").is_empty(), "the same pod is blocked");
-        assert_eq!(new_lines(0, &[], "01:00:40"), ["+40 Draining: 8 of 8 pods evicted"]);
+        assert_eq!(new_lines(0, &[], "01:00:40"), ["+40s Draining: 8 of 8 pods evicted"]);
         let run = record("Draining", |s| {
             s.deadline = Some("2026-11-30T01:30:00Z".into());
             let waiting = vec![blocked.into()];

@@ -214,7 +214,16 @@ async fn every_source_of_the_table_is_read() {
     let (env, _owner) = env();
     // Volumes are read only for a pod that has one.
     let pod = json!({"metadata": {"name": "a"}, "spec": {"volumes": [{"persistentVolumeClaim": {}}]}, "status": {}});
-    let script = Script::default().with("pods -", [page(&[pod], None)]);
+    // Namespaces are read only for a webhook that selects them by label.
+    let webhooks = json!({"metadata": {"name": "policy"}, "webhooks": [{
+        "name": "pods.example.com", "failurePolicy": "Fail",
+        "clientConfig": {"service": {"namespace": "policy", "name": "guard"}},
+        "namespaceSelector": {"matchLabels": {"policy": "on"}},
+        "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}],
+    }]});
+    let script = Script::default()
+        .with("pods -", [page(&[pod], None)])
+        .with("validatingwebhookconfigurations -", [page(&[webhooks], None)]);
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let sources: Vec<SourceId> = maint_core::facts::SOURCES.iter().map(|spec| spec.id).collect();
     let _ = observer.observe(&wanted(&sources)).await;

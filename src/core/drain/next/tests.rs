@@ -10,6 +10,7 @@ use super::super::testing::{
 use super::*;
 use crate::config::Settings;
 
+mod order;
 mod rescheduled;
 
 /// Formats the evicted pods, then what each other pod waits for.
@@ -648,55 +649,4 @@ fn history_keeps_one_response_per_pod_up_to_the_limit() {
         (last.len(), last[0].eviction.uid.as_str(), &last[0].response),
         (2_000, "a", &EvictionResponse::Accepted)
     );
-}
-
-#[test]
-fn pinned_pod_goes_last_in_its_queue() {
-    let pinned = pod_document("a", json!({"spec": {"nodeSelector": {"disk": "fast"}}}));
-    let cluster = cluster(vec![pinned, web("b")], vec![budget_document("web", json!({}))]);
-    assert_eq!(
-        describe(&decide(&cluster, &EvictionHistory::default(), 0)),
-        "[b] a waits for its turn in budget shop/web"
-    );
-}
-
-#[test]
-fn stateful_set_on_a_single_node_does_not_wait_for_replacements() {
-    let cluster =
-        Cluster { pods: vec![stateful_pod("db", 1)], stateful_sets: vec![workload("db", 2, 1)], ..Cluster::default() };
-    let mut facts = cluster.facts(now());
-    if let crate::facts::Observation::Known { value, .. } = &mut facts.nodes {
-        value.truncate(1);
-    }
-    let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
-    assert_eq!(describe(&found), "[db-1] ");
-}
-
-#[test]
-fn operators_that_wait_for_an_eviction_get_one_despite_the_budget() {
-    let of =
-        |key: &str| cluster(vec![labelled("a", json!({key: "x"}))], vec![budget_document("web", status(0, 1, 1, 1))]);
-    assert!(decide(&of("cnpg.io/cluster"), &EvictionHistory::default(), 0).send.is_empty());
-    for key in ["kubevirt.io", "strimzi.io/cluster"] {
-        let (cluster, mut history, mut at) = (of(key), EvictionHistory::default(), 0);
-        for pause in [10, 20, 40, 60, 60] {
-            let refused =
-                EvictionResponse::RefusedByBudget { budget: None, message: String::new(), retry_after_seconds: None };
-            history.record(result_for(&decide(&cluster, &history, at), "a", refused, at));
-            at += pause;
-            assert!(decide(&cluster, &history, at - 1).send.is_empty(), "{key} before {at}s");
-        }
-    }
-}
-
-#[test]
-fn storage_waits_for_a_client_that_a_budget_holds() {
-    let evicted = |held: Value| {
-        let pods = vec![labelled("osd", json!({"app": "rook-ceph-osd"})), held];
-        let found =
-            decide(&cluster(pods, vec![budget_document("web", status(0, 2, 2, 3))]), &EvictionHistory::default(), 0);
-        found.send.into_iter().map(|one| one.name).collect::<Vec<_>>()
-    };
-    assert!(evicted(web("client")).is_empty());
-    assert_eq!(evicted(labelled("mon", json!({"rook_cluster": "ceph"}))), ["osd"], "a pod of the storage system");
 }
