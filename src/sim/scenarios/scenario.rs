@@ -153,7 +153,7 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "leader-on-target",
         replica_nodes: Some([TARGET, "n2"]),
-        script: |sim| Box::pin(drain(sim)),
+        script: |sim| Box::pin(drain_after_election(sim)),
         ..SUCCESS
     },
     // No other replica could lead, and `allow_self` is set. The pod is evicted last, and the run continues after it
@@ -327,6 +327,12 @@ async fn cordon_only(sim: &Simulation) {
 
 async fn drain(sim: &Simulation) {
     Person::new(sim, "person").request("reboot", "pod", false).await;
+}
+
+/// A replica that starts during a request for its own node would not become the leader at all.
+async fn drain_after_election(sim: &Simulation) {
+    sleep(Duration::from_secs(2)).await;
+    drain(sim).await;
 }
 
 async fn command(sim: &Simulation) {
