@@ -222,7 +222,7 @@ pub async fn run() -> Exit {
         Command::Lock(lock) => Box::pin(lock.run(&cli.common)).await,
         Command::Matrix(matrix) => Box::pin(matrix.run(&cli.common)).await,
         Command::PostCheck(check) => Box::pin(check.run(&cli.common)).await,
-        Command::Serve(serve) => serve.run(&cli.common).await,
+        Command::Serve(serve) => Box::pin(serve.run(&cli.common)).await,
         Command::Canary(canary) => canary.run(&cli.common).await,
         Command::Reboot(reboot) => Box::pin(reboot.run(&cli.common)).await,
         Command::Run(run) => Box::pin(run.run(&cli.common)).await,

@@ -35,7 +35,7 @@ fn all_objects(name: &str) -> Vec<Value> {
 fn assert_preserved(old: &Value, new: &Value, path: &str) {
     match old.as_object() {
         Some(fields) => {
-            fields.iter().for_each(|(key, value)| assert_preserved(value, &new[key], &format!("{path}.{key}")))
+            fields.iter().for_each(|(key, value)| assert_preserved(value, &new[key], &format!("{path}.{key}")));
         }
         None => assert_eq!(old, new, "{path}"),
     }

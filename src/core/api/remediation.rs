@@ -44,12 +44,14 @@ impl Remediation {
     }
 
     /// Overrides the defaults with what a gate knows about the specific case.
+    #[must_use]
     pub fn with_resolution(self, heals: SelfResolving, wait_ends: Option<Timestamp>) -> Self {
         Self { heals, wait_ends, ..self }
     }
 
     /// Withdraws the claim that a problem resolves by itself once it has lasted for more than a day. A wait with a known
     /// end is not affected, and neither is the wait for a window.
+    #[must_use]
     pub fn aged(self, gate: GateId, since: Option<Timestamp>, now: Timestamp) -> Self {
         let is_old = since.is_some_and(|since| now.duration_since(since) > PERSISTENT_AFTER);
         let is_scheduled = gate == GateId::Window || self.wait_ends.is_some_and(|end| end > now);

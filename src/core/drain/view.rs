@@ -199,7 +199,7 @@ impl<'a> Budgets<'a> {
                             let place = bad.object.split_once(' ').and_then(|(_, name)| name.split_once('/'));
                             match place {
                                 Some((namespace, _)) => {
-                                    drop(budgets.malformed.insert(namespace.to_owned(), bad.to_string()))
+                                    drop(budgets.malformed.insert(namespace.to_owned(), bad.to_string()));
                                 }
                                 None => budgets.unknown = Some(bad.to_string()),
                             }

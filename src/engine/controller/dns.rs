@@ -50,7 +50,7 @@ impl DnsWatch {
                 last_event = clock.instant();
                 match event {
                     Some(WatchEvent { slice: Some(slice), gone, .. }) => {
-                        self.tally().on_watch_event(*slice, gone, clock.now())
+                        self.tally().on_watch_event(*slice, gone, clock.now());
                     }
                     Some(_) => {}
                     None => self.tally().watch_ended(silence >= SILENCE_LIMIT, clock.now()),

@@ -52,7 +52,7 @@ impl<C: Calls> KubeFenced<C> {
         };
         match &answer {
             EvictionResponse::Accepted | EvictionResponse::Gone => {
-                tracing::debug!(namespace, name, answer = answer.category(), "evicted the pod")
+                tracing::debug!(namespace, name, answer = answer.category(), "evicted the pod");
             }
             other => tracing::info!(namespace, name, answer = other.category(), ?other, "eviction failed"),
         }

@@ -205,7 +205,7 @@ impl<P: NotificationSender> ReceiverQueue<P> {
         match &attempt {
             Attempt::Delivered => tracing::info!(receiver = name, record, "notification delivered"),
             Attempt::Retry { error, .. } => {
-                tracing::warn!(receiver = name, record, error, "notification failed, will retry")
+                tracing::warn!(receiver = name, record, error, "notification failed, will retry");
             }
             Attempt::Refused { error } => tracing::error!(receiver = name, record, error, "notification rejected"),
             Attempt::TooOld => tracing::error!(receiver = name, record, "notification expired"),

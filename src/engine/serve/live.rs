@@ -184,7 +184,7 @@ async fn api_endpoints(env: &Env, access: &Access, settings: &Arc<Settings>) -> 
         Ok(servers) => endpoints.extend(servers.into_iter().filter_map(|server| server.address).map(Some)),
         // The configured server is sufficient, as it is for other clients.
         Err((kind, detail)) => {
-            tracing::warn!(%kind, detail, "cannot discover the API servers; using only the configured server")
+            tracing::warn!(%kind, detail, "cannot discover the API servers; using only the configured server");
         }
     }
     Ok(endpoints)

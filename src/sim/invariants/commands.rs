@@ -185,7 +185,7 @@ pub(super) mod tests {
         ("halted", true, |history| start_with_overrides(history, HistoryBuilder::halt)),
         ("on hold", true, |history| {
             start_with_overrides(history, |history| {
-                history.edit("person", "n1", |node| object::annotate(node, "maint.dev/hold", "{}"))
+                history.edit("person", "n1", |node| object::annotate(node, "maint.dev/hold", "{}"));
             });
         }),
     ];

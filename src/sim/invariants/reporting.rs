@@ -165,7 +165,7 @@ pub(super) mod tests {
             history.put_body(&json!({"data": {"token": SECRET}}));
         }),
         ("in a text", true, |history| {
-            history.put_body(&json!({"a": [{"b": format!("POST https://x/{SECRET} failed")}]}))
+            history.put_body(&json!({"a": [{"b": format!("POST https://x/{SECRET} failed")}]}));
         }),
         ("in a key", true, |history| history.put_body(&json!({"annotations": {SECRET: "x"}}))),
         ("in a notification", true, |history| history.notifications.push(("a".to_owned(), format!("see {SECRET}")))),
@@ -187,7 +187,7 @@ pub(super) mod tests {
 
     pub(crate) const HISTORY_APPEND_ONLY: &[Row] = &[
         ("it grows", false, |history| {
-            transition(history, json!({"timeline": timeline(3)}), json!({"timeline": timeline(5)}))
+            transition(history, json!({"timeline": timeline(3)}), json!({"timeline": timeline(5)}));
         }),
         ("a long one loses its middle", false, |history| {
             let mut cut = timeline(62);

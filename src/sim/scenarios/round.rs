@@ -48,7 +48,7 @@ pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> Round
         duty.recover().await;
         let_replicas_thaw(sim).await;
     };
-    run_with_script(transport, shape, plan, script).await
+    Box::pin(run_with_script(transport, shape, plan, script)).await
 }
 
 /// Runs the cluster and maint until the script finishes.

@@ -162,7 +162,7 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "alone-on-target",
         replica_nodes: Some([TARGET, TARGET]),
         configure: |settings| settings.run.allow_self = true,
-        script: |sim| Box::pin(drain(sim)),
+        script: |sim| Box::pin(drain_after_election(sim)),
         ..SUCCESS
     },
     Scenario { name: "command", script: |sim| Box::pin(command(sim)), ..SUCCESS },

@@ -13,7 +13,7 @@ use super::client::Client;
 use super::control_plane::{Stop, listed_servers};
 use super::longhorn::{self, Volume};
 use super::metrics;
-use super::net::{NODES, address};
+use super::net::NODES;
 use super::objects::{self, CASE_LABEL};
 use super::proxy::Tunnel;
 use super::wait::{self, Limit};

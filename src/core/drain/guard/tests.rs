@@ -29,7 +29,8 @@ fn decide(facts: &Facts, rules: &str, earlier_drain: Option<&str>) -> String {
         let waiting = step.waiting.iter().filter(|one| !one.why.is_leaving());
         let is_held = step.waiting.iter().any(|one| matches!(one.why, WaitReason::LastReplica { .. }));
         assert_eq!(step.triggers.last_replica, is_held);
-        format!("[{}] {}", sent.join(" "), waiting.map(|one| format!("{} {}", one.name, one.why)).collect::<String>())
+        let waiting: Vec<String> = waiting.map(|one| format!("{} {}", one.name, one.why)).collect();
+        format!("[{}] {}", sent.join(" "), waiting.concat())
     })
 }
 

@@ -96,7 +96,7 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
         }
         (Some(false), Some(_)) => {}
         (None, _) => {
-            found.push(unknown("status.isExpanding", "has an engine that does not report whether it is expanding"))
+            found.push(unknown("status.isExpanding", "has an engine that does not report whether it is expanding"));
         }
         (_, None) => found.push(unknown("status.currentSize", "has an engine that does not report its size")),
     }

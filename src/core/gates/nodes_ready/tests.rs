@@ -380,7 +380,9 @@ fn unreadable_source_is_unknown() {
         (
             "a malformed condition",
             |c| {
-                mutate_node(c, "worker3", &[], |document| document["status"]["conditions"][0]["status"] = json!("true"))
+                mutate_node(c, "worker3", &[], |document| {
+                    document["status"]["conditions"][0]["status"] = json!("true")
+                });
             },
             Unknown,
             Reason::ObservationMalformed,

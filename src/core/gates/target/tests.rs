@@ -174,7 +174,10 @@ fn start() {
         (
             "an unreadable owner, cordoned or not",
             |c| {
-                target(c, mutated(node("worker2"), |n| n["metadata"]["annotations"] = json!({"maint.dev/owner": "me"})))
+                target(
+                    c,
+                    mutated(node("worker2"), |n| n["metadata"]["annotations"] = json!({"maint.dev/owner": "me"})),
+                );
             },
             Unknown,
             Reason::ObservationMalformed,
@@ -280,7 +283,7 @@ fn cordoned_and_handover() {
                 target(
                     c,
                     mutated(cordoned_by_maint(), |n| n["metadata"]["annotations"]["maint.dev/owner"] = json!("{}")),
-                )
+                );
             },
             Unknown,
             Reason::ObservationMalformed,

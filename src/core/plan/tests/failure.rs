@@ -145,7 +145,7 @@ fn external_command_is_evaluated_by_exit_code() {
         does_not_reboot(&mut sim.scene);
         sim.run_until(Returning, 0);
         sim.edit_spec(|spec| {
-            spec.action_done = Some(OperatorCommand { failed: true, exit_code, ..OperatorCommand::default() })
+            spec.action_done = Some(OperatorCommand { failed: true, exit_code, ..OperatorCommand::default() });
         });
         sim.advance();
         assert_eq!((sim.phase(), sim.status().action_failure.unwrap().exit_code), (phase, exit_code));

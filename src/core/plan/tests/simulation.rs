@@ -232,7 +232,7 @@ impl Simulation {
             self.scene.start_action();
         } else if claimed && !done && status.committed_at.is_some() {
             self.edit_spec(|spec| {
-                spec.action_done = operator_command(false).map(|command| OperatorCommand { failed: fails, ..command })
+                spec.action_done = operator_command(false).map(|command| OperatorCommand { failed: fails, ..command });
             });
         }
     }
