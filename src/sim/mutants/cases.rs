@@ -199,8 +199,8 @@ async fn request_with_overrides(sim: &Simulation) {
     let spec = MaintenanceSpec {
         node_name: TARGET.to_owned(),
         scope: "reboot".to_owned(),
-        action: "pod".to_owned(),
-        trigger: "manual".to_owned(),
+        action: "pod".into(),
+        trigger: "manual".into(),
         requested_by: "person".to_owned(),
         reason: "a new kernel".to_owned(),
         start_timeout_seconds: Some(3600),

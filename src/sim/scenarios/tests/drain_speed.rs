@@ -164,6 +164,34 @@ fn requests(history: &History, from: Timestamp, until: Timestamp) -> BTreeMap<St
     kinds
 }
 
+/// All replicas of a workload without a budget are on the target. Their replacements start quickly, or far too late.
+#[test]
+fn last_replica_stays_until_a_replacement_is_ready() {
+    fn never_start(inner: &mut Inner, now: Timestamp) {
+        crowd(inner, now, (3, 0), "2");
+        inner.store.edit(&ObjectKey::new("apps", "replicasets", "default", "free"), |set| {
+            set["spec"]["template"]["metadata"]["annotations"][START_ANNOTATION] = json!("9000");
+        });
+    }
+    let run = |prepare: fn(&mut Inner, Timestamp)| {
+        let scenario = Scenario { name: "last-replica", prepare, ..*Scenario::named("drain").expect("a scenario") };
+        let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+        assert_eq!(result.violations, Vec::new());
+        let mut times = DrainTimes::of(&result.history, "free");
+        // The ReplicaSet controller deletes a surplus pod before the run.
+        let first = evictions_of(&result.history).iter().map(|(_, at)| *at).min().expect("evictions");
+        times.ending.retain(|_, at| *at >= first);
+        times.ready.retain(|at| *at >= first);
+        (times, result)
+    };
+    let (times, result) = run(|inner, now| crowd(inner, now, (3, 0), "2"));
+    assert_eq!((result.end.phase.as_str(), times.ending.len()), ("Succeeded", 3), "{}", details(&result));
+    assert!(times.ending.values().max() >= times.ready.first(), "{}", details(&result));
+    let (times, result) = run(never_start);
+    assert_eq!((result.end.outcome.as_str(), times.ending.len()), ("DrainDeadline", 2), "{}", details(&result));
+    assert!(!result.end.unschedulable, "rolled back");
+}
+
 #[test]
 fn drain_is_fast_and_makes_few_extra_requests() {
     let mut wrong = Vec::new();

@@ -111,7 +111,7 @@ const ROWS: &[Row] = &[
         name: "check::pods_forbidden",
         resource: "pods",
         source: "target-pods",
-        gates: &["disruption-budgets", "workloads", "backups", "static-pods"],
+        gates: &["longhorn-system", "disruption-budgets", "workloads", "backups", "static-pods"],
     },
     Row {
         name: "check::budgets_forbidden",
