@@ -88,7 +88,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         script: |sim| Box::pin(request_with_overrides(sim)),
         ..CANCELED
     },
-    Scenario { name: "dns-ends", script: |sim| Box::pin(dns_terminating(sim)), ..SUCCESS },
+    Scenario {
+        name: "dns-ends",
+        // The drain would otherwise keep the last ready DNS pod and hide a fault of the gate.
+        configure: |settings| {
+            let rule = json!({"name": "unguarded", "namespaces": ["kube-system"], "keep_last_replica": false});
+            settings.drain.rules.push(serde_json::from_value(rule).expect("a rule"));
+        },
+        script: |sim| Box::pin(dns_terminating(sim)),
+        ..SUCCESS
+    },
     Scenario {
         name: "was-cordoned",
         prepare: add_blocked_database,

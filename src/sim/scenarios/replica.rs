@@ -146,6 +146,10 @@ pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
     let stop = sim.cluster.lock().faults.stop_signal(name);
     for incarnation in 0.. {
         let node = replica_pods::wait_until_running(&sim, name).await;
+        // Scenarios that place the replicas on nodes rely on the first one becoming the leader.
+        if incarnation == 0 && node.is_some() && name != super::REPLICAS[0] {
+            sleep(Duration::from_millis(100)).await;
+        }
         let (owner, running) = start(&sim, name, node, incarnation);
         let pause = owner.pause();
         let paused = sim.cluster.lock().faults.register_pause(name, pause.clone());
