@@ -119,18 +119,40 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 /// The scenarios with kured.
-pub(super) const KURED: &[kured::Scenario] = &[kured::Scenario {
-    name: "cancelled-under-way",
-    sentinels: &["n1"],
-    script: |sim| Box::pin(cancelled_under_way(sim)),
-    ends: &[("n1", "Cancelled", "Cancelled"), ("n1", "Pending", "")],
-    order: Some(&["n1"]),
-    boots: [0, 0, 0],
-    grants: (1, 1),
-    verdict: "waiting",
-    report_contains: &[],
-    ..kured::scenario::SUCCESS
-}];
+pub(super) const KURED: &[kured::Scenario] = &[
+    kured::Scenario {
+        name: "cancelled-under-way",
+        sentinels: &["n1"],
+        script: |sim| Box::pin(cancelled_under_way(sim)),
+        ends: &[("n1", "Cancelled", "Cancelled"), ("n1", "Pending", "")],
+        order: Some(&["n1"]),
+        boots: [0, 0, 0],
+        grants: (1, 1),
+        verdict: "waiting",
+        report_contains: &[],
+        ..kured::scenario::SUCCESS
+    },
+    kured::Scenario {
+        name: "foreign-lock-after-grant",
+        sentinels: &["n1"],
+        script: |sim| Box::pin(foreign_lock_after_grant(sim)),
+        ends: &[("n1", "Succeeded", "Proven")],
+        order: Some(&["n1"]),
+        boots: [1, 0, 0],
+        grants: (1, 3),
+        report_contains: &[],
+        ..kured::scenario::SUCCESS
+    },
+];
+
+/// A user holds kured's lock for a minute, just when maint wants it to withdraw the grant.
+async fn foreign_lock_after_grant(sim: &kured::KuredSimulation) {
+    sim.until(|sim| sim.record("n1").and_then(|record| record.status).is_some_and(|status| status.intent.is_some()))
+        .await;
+    sim.write_lock("somebody", Some(r#"{"nodeID":"manual"}"#));
+    sleep(Duration::from_secs(60)).await;
+    sim.write_lock("somebody", None);
+}
 
 /// kured gets a `go` response, but its lock write takes 45s. A user cancels in the meantime.
 async fn cancelled_under_way(sim: &kured::KuredSimulation) {
@@ -254,6 +276,9 @@ async fn dns_terminating(sim: &Simulation) {
             });
         }
     });
+    // Only the DNS replacements are slow. A slow preflight pod would delay the run until they are Ready.
+    sleep(Duration::from_secs(5)).await;
+    sim.with(|world, _, _| world.settings().start = Duration::from_secs(2));
     request_after_a_minute(sim).await;
 }
 

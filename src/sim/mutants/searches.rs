@@ -54,7 +54,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::GrantsForHours, Kured("in-order"), 1),
     search(Mutant::GoWithoutGrant, Kured("in-order"), 1),
     search(Mutant::NeverCloses, Kured("cancelled-under-way"), 1),
-    search(Mutant::OverwritesLock, KuredRandom, 1),
+    search(Mutant::OverwritesLock, Kured("foreign-lock-after-grant"), 1),
     search(Mutant::KeepsLock, Kured("drain-fails"), 1),
     search(Mutant::IgnoresRequests, Kured("in-order"), 1),
     // Leadership.
