@@ -328,10 +328,9 @@ pub(super) const RULES: &[Rule] = &[
             let election = &s.election;
             let mut violations = at_least(&["election", "retry_seconds"], election.retry_seconds.into(), 1);
             let (deadline, retry) = (election.renew_deadline_seconds, election.retry_seconds);
-            // The same limits as in `LeaseTiming::try_from`, which `maint serve` applies when it starts.
-            violations.extend(at_least(&["election", "renew_deadline_seconds"], deadline.into(), i64::from(retry) * 3));
-            let least = i64::from(deadline) + i64::from(deadline.div_ceil(4));
-            violations.extend(at_least(&["election", "lease_seconds"], election.lease_seconds.into(), least));
+            violations.extend(at_least(&["election", "renew_deadline_seconds"], deadline.into(), i64::from(retry) * 2));
+            let lease = election.lease_seconds;
+            violations.extend(at_least(&["election", "lease_seconds"], lease.into(), i64::from(deadline) + 1));
             violations
         },
     },

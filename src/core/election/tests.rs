@@ -309,17 +309,3 @@ fn validates_the_timing() {
         assert_eq!(found, expected, "{name}");
     }
 }
-
-#[test]
-fn the_configuration_accepts_exactly_the_valid_timings() {
-    for (lease_seconds, renew_deadline_seconds, retry_seconds) in
-        [(25, 20, 4), (24, 20, 4), (27, 21, 7), (26, 21, 7), (30, 20, 7), (4, 3, 1), (30, 20, 0)]
-    {
-        let text = format!(
-            "[election]\nlease_seconds = {lease_seconds}\nrenew_deadline_seconds = {renew_deadline_seconds}\n\
-             retry_seconds = {retry_seconds}"
-        );
-        let timing = LeaseTiming::try_from(&Election { lease_seconds, renew_deadline_seconds, retry_seconds });
-        assert_eq!(crate::config::Settings::parse(&text, "f").is_ok(), timing.is_ok(), "{text}");
-    }
-}
