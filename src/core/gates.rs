@@ -83,7 +83,7 @@ struct Options {
     configured_moments: fn(&Settings) -> &[Moment],
     /// The sources of [`GateSpec::reads`] that the gate does not need at a moment. The default is none.
     unused_at: fn(Moment) -> &'static [SourceId],
-    /// How a [`Survey`] evaluates the gate for many nodes at moment `start`.
+    /// How a [`BatchEvaluation`] evaluates the gate for many nodes at moment `start`.
     batch: Batch,
 }
 

@@ -1,7 +1,7 @@
 //! The typed transport implements the engine's ports directly on the store, without HTTP or serialization, for large
 //! batches.
 //!
-//! The code above the ports is the real service. Below them are the same store and [`Passage`] as with the real client,
+//! The code above the ports is the real service. Below them are the same store and [`ServerLink`] as with the real client,
 //! so outages, faults and the tracing of writes are identical. Three things differ: an object is decoded once per
 //! change instead of once per read ([`Decoded`]), a list is always one page, and a read updates the hash but adds no
 //! step to the trace.

@@ -64,7 +64,7 @@ macro_rules! gate_table {
 }
 pub(crate) use gate_table;
 
-/// The reasons in output order. A row is `Name: heals, "needs";`, which gives its default [`Outlook`](crate::api::Outlook).
+/// The reasons in output order. A row is `Name: heals, "needs";`, which gives its default [`Remediation`](crate::api::Remediation).
 ///
 /// `Name` is the released name. The macro is exported so that the CLI can embed the runbooks.
 #[macro_export]

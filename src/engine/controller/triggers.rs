@@ -1,6 +1,6 @@
 //! Decides when an event justifies refreshing a drain.
 //!
-//! The last step states what the drain waits for ([`Awaits`]), and watches and eviction responses report what happened.
+//! The last step states what the drain waits for ([`DrainTriggers`]), and watches and eviction responses report what happened.
 //! Pods and budgets are always read again before a decision, so a missed event only causes a delay.
 
 use std::collections::{BTreeMap, BTreeSet};

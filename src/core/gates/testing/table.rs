@@ -55,7 +55,7 @@ impl Table {
         self.check_with(rows, |finding, message| finding.message.contains(message));
     }
 
-    /// Like [`Self::check`], but the finding's [`sentence`] must equal the row's message.
+    /// Like [`Self::check`], but the finding's [`main_message`] must equal the row's message.
     pub(crate) fn check_exact<'r, R: AnyRow>(&self, rows: impl IntoIterator<Item = &'r R>) {
         self.check_with(rows, |finding, message| main_message(finding) == message);
     }
