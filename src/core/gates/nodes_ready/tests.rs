@@ -381,7 +381,7 @@ fn unreadable_source_is_unknown() {
             "a malformed condition",
             |c| {
                 mutate_node(c, "worker3", &[], |document| {
-                    document["status"]["conditions"][0]["status"] = json!("true")
+                    document["status"]["conditions"][0]["status"] = json!("true");
                 });
             },
             Unknown,
