@@ -139,7 +139,7 @@ pub(super) const KURED: &[kured::Scenario] = &[
         ends: &[("n1", "Succeeded", "Proven")],
         order: Some(&["n1"]),
         boots: [1, 0, 0],
-        grants: (1, 3),
+        grants: (2, 1),
         report_contains: &[],
         ..kured::scenario::SUCCESS
     },
