@@ -48,6 +48,9 @@ pub use workloads::{Database, Workloads};
 pub struct Settings {
     /// The namespace that maint runs in, which holds its Lease and ConfigMaps.
     pub namespace: String,
+    /// The name of the cluster in notifications and on the status page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_name: Option<String>,
     /// Whether maint starts unattended runs.
     pub mode: Mode,
     /// Expected duration of one run in seconds. An unattended run starts only if its window has this much time left.
@@ -111,6 +114,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             namespace: "maint".to_owned(),
+            cluster_name: None,
             mode: Mode::Observe,
             expected_duration_seconds: 1800,
             max_nodes_per_window: 1,

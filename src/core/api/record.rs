@@ -8,6 +8,7 @@ mod canary;
 mod check;
 mod dns;
 mod incident;
+mod outbox;
 mod report;
 
 use crate::api::{Action, Lenient, Phase, Strategy, Time, Trigger};
@@ -20,6 +21,7 @@ pub use canary::{CanaryRecord, CanaryResult, QueryCounts};
 pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use dns::{DnsEvent, DnsRecord};
 pub use incident::{Incident, IncidentKind};
+pub use outbox::{Content, OutboxEntry, PendingDelivery};
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WindowSpan,
 };
@@ -545,52 +547,4 @@ pub struct TimelineEntry {
     pub phase: Lenient<Phase>,
     /// A description of the event.
     pub message: String,
-}
-
-/// A queued notification.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct OutboxEntry {
-    /// A stable ID that receivers can use to drop duplicates.
-    pub id: String,
-    /// `started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`.
-    pub kind: String,
-    /// `info`, `warning` or `critical`.
-    pub severity: String,
-    /// The text of the notification.
-    pub text: String,
-    /// When the notification was queued.
-    pub created_at: Time,
-    /// The number of delivery attempts.
-    #[serde(default)]
-    pub attempts: i64,
-    /// Receivers that accepted the notification.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub delivered_to: Vec<String>,
-    /// The last delivery error, with secrets removed.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub last_error: String,
-    /// Receivers for which delivery was attempted and has not succeeded.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub pending: Vec<PendingDelivery>,
-}
-
-/// A receiver that has not accepted a notification yet.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct PendingDelivery {
-    /// Name of the receiver in the configuration.
-    pub receiver: String,
-    /// The number of delivery attempts.
-    pub attempts: i64,
-    /// Time of the first attempt, RFC 3339 UTC.
-    pub first_attempt_at: Time,
-    /// Time of the last attempt.
-    pub last_attempt_at: Time,
-    /// Earliest time of the next attempt. Empty if maint has given up.
-    #[serde(default, skip_serializing_if = "Time::is_empty")]
-    pub next_attempt_at: Time,
-    /// maint no longer retries the delivery.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub given_up: bool,
 }

@@ -1,0 +1,86 @@
+//! Queued notifications and the state of their delivery.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Time;
+
+/// A queued notification.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OutboxEntry {
+    /// A stable ID that receivers can use to drop duplicates.
+    pub id: String,
+    /// `started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`.
+    pub kind: String,
+    /// `info`, `warning` or `critical`.
+    pub severity: String,
+    /// The text of the notification.
+    pub text: String,
+    /// The parts of the notification, for receivers that lay them out. Release 0.1.0 stored only `text`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<Content>,
+    /// When the notification was queued.
+    pub created_at: Time,
+    /// The number of delivery attempts.
+    #[serde(default)]
+    pub attempts: i64,
+    /// Receivers that accepted the notification.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub delivered_to: Vec<String>,
+    /// The last delivery error, with secrets removed.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub last_error: String,
+    /// Receivers for which delivery was attempted and has not succeeded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pending: Vec<PendingDelivery>,
+}
+
+/// The parts of a notification, as plain text.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Content {
+    /// The node and the verdict, such as `worker2 rebooted and verified`.
+    pub headline: String,
+    /// Whether the user has to act.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_action: bool,
+    /// The cause or the details, one statement per line.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lines: Vec<String>,
+    /// The command that helps.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub command: String,
+    /// The outcome of the run, if it has one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub outcome: String,
+    /// The reason of the finding that caused the notification.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+    /// IDs of earlier notifications in this outbox whose problem has ended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub resolves: Vec<String>,
+    /// When an instruction stops being valid. It is not sent after that.
+    #[serde(skip_serializing_if = "Time::is_empty")]
+    pub expires_at: Time,
+}
+
+/// A receiver that has not accepted a notification yet.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PendingDelivery {
+    /// Name of the receiver in the configuration.
+    pub receiver: String,
+    /// The number of delivery attempts.
+    pub attempts: i64,
+    /// Time of the first attempt, RFC 3339 UTC.
+    pub first_attempt_at: Time,
+    /// Time of the last attempt.
+    pub last_attempt_at: Time,
+    /// Earliest time of the next attempt. Empty if maint has given up.
+    #[serde(default, skip_serializing_if = "Time::is_empty")]
+    pub next_attempt_at: Time,
+    /// maint no longer retries the delivery.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub given_up: bool,
+}
