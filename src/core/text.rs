@@ -13,6 +13,29 @@ pub(crate) fn tail(text: &str, limit: usize) -> String {
     }
 }
 
+/// At most `limit` characters from the start. A cut is marked.
+pub fn shorten(text: &str, limit: usize) -> String {
+    shorten_by(text, limit, |_| 1)
+}
+
+/// Like [`shorten`], for a limit in another unit, such as bytes. The mark counts toward the limit. The cut is between
+/// words unless that loses over half of the text, so that an address or a number is not mistaken for a shorter one.
+pub fn shorten_by(text: &str, limit: usize, size: impl Fn(char) -> usize) -> String {
+    let first_beyond = |limit: usize| {
+        let mut used = 0;
+        text.char_indices().find_map(|(at, character)| {
+            used += size(character);
+            (used > limit).then_some(at)
+        })
+    };
+    let Some(end) = first_beyond(limit).and(first_beyond(limit.saturating_sub(size('…')))) else {
+        return text.to_owned();
+    };
+    let spaces = text.char_indices().take_while(|(at, _)| *at <= end).filter(|(_, c)| c.is_whitespace());
+    let end = spaces.last().map(|(at, _)| at).filter(|at| *at >= end / 2).unwrap_or(end);
+    format!("{}…", text.split_at(end).0.trim_end())
+}
+
 /// The end of a text on one line, without control characters.
 pub(crate) fn excerpt(text: &str) -> String {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|word| !word.is_empty());
@@ -21,14 +44,21 @@ pub(crate) fn excerpt(text: &str) -> String {
 
 /// Makes text from the cluster safe for a terminal by escaping control characters as `\u{..}`.
 pub fn sanitize(text: &str) -> String {
-    text.chars()
-        .flat_map(|c| {
-            // Bidirectional overrides and similar characters reorder the displayed text, so they are escaped too.
-            let steers = c.is_control()
-                || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-            if steers { c.escape_default().collect::<Vec<_>>() } else { vec![c] }
-        })
-        .collect()
+    let mut safe = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_unsafe(character) {
+            safe.extend(character.escape_default());
+        } else {
+            safe.push(character);
+        }
+    }
+    safe
+}
+
+/// Whether a character controls a terminal, starts a line, is invisible or reorders the displayed text.
+pub fn is_unsafe(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// FNV-1a, 64 bits: the same in every process and version.
@@ -102,6 +132,14 @@ mod tests {
     #[test]
     fn a_cut_is_marked_and_keeps_characters_intact() {
         assert_eq!((tail("größe", 5), tail("größe", 3)), ("größe".to_owned(), "…öße".to_owned()));
+    }
+
+    #[test]
+    fn a_shortened_text_is_marked_and_keeps_its_last_word_whole() {
+        let text = "proxy error while dialing 10.0.0.1:10250";
+        assert_eq!((shorten(text, 40).as_str(), shorten(text, 39).as_str()), (text, "proxy error while dialing…"));
+        assert_eq!(shorten("a größenwahn", 8), "a größe…");
+        assert_eq!(shorten_by("größenwahn", 8, char::len_utf8), "grö…");
     }
 
     #[test]

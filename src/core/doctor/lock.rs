@@ -114,12 +114,7 @@ fn check_lock(
                 Some(Reason::KuredLockUnreadable),
                 format!("the lock on {} {error}; kured cannot take it and reboots no node", place.object()),
             )
-            .with(Evidence::new(
-                place.object(),
-                &field,
-                text.chars().take(80).collect::<String>(),
-                "a lock in kured's format",
-            ))
+            .with(Evidence::new(place.object(), &field, crate::text::shorten(&text, 80), "a lock in kured's format"))
             .help(free),
         );
         return;
@@ -138,7 +133,7 @@ fn check_lock(
             .with(Evidence::new(
                 place.object(),
                 &field,
-                text.chars().take(80).collect::<String>(),
+                crate::text::shorten(&text, 80),
                 if place.concurrency > 1 { "a list" } else { "one lock" },
             ))
             .help(free),

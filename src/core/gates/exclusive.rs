@@ -200,7 +200,13 @@ fn check_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unav
     let strict = target.is_none_or(|node| node.is_control_plane());
     mutant!(StartsTwo => let strict = false);
     let servers: Vec<&&str> = unavailable.iter().filter(|(_, one)| one.control_plane).map(|(name, _)| name).collect();
-    let named = |names: &mut dyn Iterator<Item = String>| names.take(5).collect::<Vec<_>>().join("; ");
+    let named = |names: &mut dyn Iterator<Item = String>| {
+        let shown = (&mut *names).take(5).collect::<Vec<_>>().join("; ");
+        match names.count() {
+            0 => shown,
+            more => format!("{shown}; and {more} more"),
+        }
+    };
     let mut described = unavailable.iter().map(|(name, one)| format!("{name} is {}", one.why.join(" and ")));
     let message = if count >= limit {
         let listed = named(&mut described);
@@ -237,7 +243,7 @@ fn check_lock(
     let lock = match Lock::parse(text) {
         Ok(lock) => lock,
         Err(error) => {
-            let shown: String = text.chars().take(80).collect();
+            let shown = crate::text::shorten(text, 80);
             draft.unknown(
                 Reason::KuredLockUnreadable,
                 format!("kured's lock on {object} {error}; no node can acquire the lock until this is fixed"),

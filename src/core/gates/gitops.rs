@@ -121,13 +121,8 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &
 
 fn condition_suffix(condition: Option<&Condition>) -> String {
     let Some(condition) = condition else { return String::new() };
-    let line = condition.message.lines().next().unwrap_or_default();
-    let mut shown: String = line.chars().take(MAX_MESSAGE_CHARS).collect();
-    let cut = shown.len() < condition.message.len();
-    shown.truncate(shown.trim_end_matches('.').len());
-    if cut {
-        shown.push_str(" ...");
-    }
+    let line = condition.message.split_whitespace().collect::<Vec<_>>().join(" ");
+    let shown = crate::text::shorten(line.trim_end_matches('.'), MAX_MESSAGE_CHARS);
     match (condition.reason.as_str(), shown.as_str()) {
         ("", "") => String::new(),
         (reason, "") => format!(" ({reason})"),

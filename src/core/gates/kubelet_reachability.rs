@@ -64,7 +64,7 @@ impl ExpectedPath<'_> {
 
     fn detail(&self) -> String {
         let Some(cell) = self.cell else { return "not in the sweep".to_owned() };
-        let detail: String = cell.detail.chars().take(160).collect();
+        let detail = &cell.detail;
         if detail.is_empty() { cell.verdict.to_string() } else { format!("{}: {detail}", cell.verdict) }
     }
 

@@ -339,7 +339,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
         let lock = match Lock::parse(text) {
             Ok(lock) => lock,
             Err(error) => {
-                let shown: String = text.chars().take(80).collect();
+                let shown = crate::text::shorten(text, 80);
                 let message = format!("kured's lock on {object} {error}");
                 draft.unknown(Reason::KuredLockUnreadable, message, Evidence::new(object, field, shown, "a lock"));
                 continue;

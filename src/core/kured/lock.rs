@@ -207,7 +207,7 @@ fn parse_integer(prefix: &str, key: &str, value: Option<Value>) -> Result<Option
 }
 
 fn invalid(path: &str, found: &Value, expected: &'static str) -> LockError {
-    let found = found.to_string().chars().take(60).collect();
+    let found = crate::text::shorten(&found.to_string(), 60);
     LockError::Invalid { path: path.to_owned(), found, wanted: expected }
 }
 

@@ -83,11 +83,7 @@ fn sanitize(why: &str) -> String {
     let collapsed = spaced.split_whitespace().collect::<Vec<_>>().join(" ");
     let bare = collapsed.strip_prefix(PREFIX.trim_end()).map_or(collapsed.as_str(), str::trim_start);
     let line = format!("{PREFIX}{}", if bare.is_empty() { "no" } else { bare });
-    if line.chars().count() <= TEXT_LIMIT {
-        return line;
-    }
-    let cut: String = line.chars().take(TEXT_LIMIT - 3).collect();
-    format!("{}...", cut.trim_end())
+    crate::text::shorten(&line, TEXT_LIMIT)
 }
 
 #[cfg(test)]
@@ -173,7 +169,7 @@ mod tests {
     #[test]
     fn only_safe_responses_are_sent() {
         let long = "é".repeat(5_000);
-        let cut = format!("maint: {}...", "é".repeat(TEXT_LIMIT - 10));
+        let cut = format!("maint: {}…", "é".repeat(TEXT_LIMIT - 8));
         let rows = [
             ("plain", "worker2 waits", "maint: worker2 waits"),
             ("twice the prefix", "maint: worker2 waits", "maint: worker2 waits"),

@@ -97,11 +97,7 @@ impl Response {
 pub fn one_line(text: &str) -> String {
     const LIMIT: usize = 300;
     let collapsed = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut line: String = collapsed.chars().filter(|character| !character.is_control()).take(LIMIT).collect();
-    if collapsed.chars().count() > LIMIT {
-        line.push_str("...");
-    }
-    line
+    crate::text::shorten(&collapsed.replace(char::is_control, ""), LIMIT)
 }
 
 /// Classifies the result of the upgrade request for a URL that the kubelet does not serve.

@@ -83,7 +83,7 @@ pub(super) fn notify(
     }
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let line = |failure: &&FindingRecord| {
-        let message: String = failure.message.chars().take(MAX_LINE_LENGTH).collect();
+        let message = crate::text::shorten(&failure.message, MAX_LINE_LENGTH);
         format!("- {} (maint explain {})", sanitize(&message), failure.reason)
     };
     let mut lines = vec![sanitize(&status.message)];

@@ -106,7 +106,7 @@ pub(super) fn evaluate(run: &mut Run<'_>) {
         found if late => (Reason::CanaryTimedOut.as_str(), format!("canary timed out: {}", timeout_cause(found)), None),
         _ => return,
     };
-    let message: String = message.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(MAX_MESSAGE).collect();
+    let message = crate::text::shorten(&message.split_whitespace().collect::<Vec<_>>().join(" "), MAX_MESSAGE);
     run.note(&message);
     let ended_at = Some(Time::from(run.input.now));
     run.status.canary = Some(CanaryRecord { ended_at, reason: reason.to_owned(), message, result, ..canary });

@@ -340,19 +340,10 @@ fn note(content: &EventContent, regarding: Subject, related: Option<Subject>) ->
         reason: content.reason.clone(),
         action: content.action,
         warning: content.warning,
-        note: truncate(&content.note),
+        note: crate::text::shorten_by(&content.note, MAX_NOTE, char::len_utf8),
         at: content.at,
         count: content.count,
     }
-}
-
-/// Truncates a text to fit in a note.
-fn truncate(text: &str) -> String {
-    if text.len() <= MAX_NOTE {
-        return text.to_owned();
-    }
-    let end = (0..=MAX_NOTE - 3).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
-    format!("{}...", &text[..end])
 }
 
 #[cfg(test)]

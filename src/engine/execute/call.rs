@@ -204,7 +204,7 @@ async fn exchange_once(
     let document: Option<Value> = serde_json::from_slice(&bytes).ok();
     let text = match &document {
         Some(document) if message_of(document).is_some() => String::new(),
-        _ => String::from_utf8_lossy(&bytes).chars().take(200).collect(),
+        _ => maint_core::text::shorten(&String::from_utf8_lossy(&bytes), 200),
     };
     Ok(Reply { code, retry_after_seconds, document: document.map(Arc::new), text })
 }

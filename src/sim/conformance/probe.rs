@@ -65,7 +65,7 @@ impl Reply {
         if self.code == expected {
             return Ok(self);
         }
-        let found = format!("{} {}", self.code, self.text.chars().take(400).collect::<String>());
+        let found = format!("{} {}", self.code, maint_core::text::shorten(&self.text, 400));
         Err(Failure::Mismatch { what: self.request, expected: expected.to_string(), found })
     }
 

@@ -169,7 +169,7 @@ const UNHEALTHY: &[Row] = &[
         handover,
         Status::Block,
         Reason::GitOpsFailing,
-        "HelmRelease flux-system/longhorn is failing (UpgradeFailed: Helm upgrade failed ...)",
+        "HelmRelease flux-system/longhorn is failing (UpgradeFailed: Helm upgrade failed with a page of text)",
     ),
     (
         "stalled, whatever Ready says",

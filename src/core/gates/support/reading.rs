@@ -61,7 +61,7 @@ pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &str, field: 
     match T::parse(text) {
         Ok(document) => Some(document),
         Err(error) => {
-            let shown: String = text.chars().take(80).collect();
+            let shown = crate::text::shorten(text, 80);
             draft.unknown(
                 Reason::ObservationMalformed,
                 format!("{object}: {field} {error}"),

@@ -424,6 +424,6 @@ fn readyz_cases() -> usize {
 fn one_line_strips_and_truncates() {
     assert_eq!(one_line("a\r\n\tb\u{1b}[31m c"), "a b[31m c");
     let long = one_line(&"x".repeat(1_000));
-    assert_eq!((long.chars().count(), long.ends_with("...")), (303, true));
+    assert_eq!((long.chars().count(), long.ends_with('…')), (300, true));
     assert_eq!(failing_checks("[-]\n[-] \n[-]a: x"), ["a"]);
 }

@@ -158,7 +158,7 @@ fn events_respect_api_limits() {
     let mut record = record();
     record.metadata.name = Some("n".repeat(253));
     for note in changes(&record, None, &new) {
-        assert!(note.note.len() <= MAX_NOTE && note.note.ends_with("..."), "{}", note.note.len());
+        assert!(note.note.len() <= MAX_NOTE && note.note.ends_with('…'), "{}", note.note.len());
         assert!(note.name.len() <= 253, "{}", note.name.len());
     }
     let reasons =
