@@ -9,6 +9,7 @@ mod dump;
 mod exit;
 mod explain;
 mod follow;
+mod help;
 mod input;
 mod interrupt;
 mod live;
@@ -20,10 +21,11 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 mod time;
+mod watch;
 
 use std::path::PathBuf;
 
-use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use maint_core::config::Settings;
 use maint_engine::client::AccessOptions;
 use maint_engine::probe::ProbeIdentity;
@@ -36,7 +38,7 @@ pub use exit::{Exit, Failure};
 
 /// Safe unattended reboots of Kubernetes nodes: checks gates before a reboot and verifies the node afterward
 #[derive(Debug, Parser)]
-#[command(name = "maint", version, max_term_width = 120, after_help = exit::HELP)]
+#[command(name = "maint", version, max_term_width = 120)]
 struct Cli {
     #[command(flatten)]
     common: Common,
@@ -102,7 +104,7 @@ pub struct Common {
     /// Print OK, WARN, BLOCK and UNK instead of symbols
     #[arg(long, global = true, help_heading = "Common options")]
     pub ascii: bool,
-    /// Log more to stderr (-v for info, -vv for debug)
+    /// List the checks that pass too, and log more to stderr (-v for info, -vv for debug)
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Common options")]
     pub verbose: u8,
 }
@@ -168,7 +170,7 @@ enum Command {
     /// Cancel a run
     Cancel(operator::Cancel),
     /// Show a summary of the halt state, leader, nodes and runs
-    Status,
+    Status(watch::Watch),
     /// Show the details and timeline of a run
     Show(show::Show),
     /// List recent runs, newest first
@@ -184,6 +186,7 @@ enum Command {
     /// Exclude a node from maintenance
     Hold(hold::Hold),
     /// Remove the hold from a node
+    #[command(alias = "unhold")]
     Release(hold::Release),
     /// Print the CustomResourceDefinitions for `kubectl apply -f -`
     Crds,
@@ -196,18 +199,22 @@ enum Command {
     Demo(demo::Demo),
     /// Run many simulations with injected faults and report violations (needs no cluster)
     Sim(sim::Sim),
+    /// Print the completion script for a shell
+    #[command(alias = "completions")]
+    Completion(commands::completion::Completion),
+    /// Print the version
+    Version,
 }
 
 /// Parses this process's arguments and runs the subcommand.
 pub async fn run() -> Exit {
-    let cli = match Cli::try_parse().and_then(Cli::checked) {
+    terminal::init(Color::Auto, false);
+    let parsed = help::command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
+    let cli = match parsed.and_then(Cli::checked) {
         Ok(cli) => cli,
-        Err(error) => {
-            // Help and version output go to stdout and succeed. Anything else is a usage error on stderr.
-            let exit = if error.use_stderr() { Exit::Usage } else { Exit::Success };
-            return if error.print().is_ok() { exit } else { Exit::Error };
-        }
+        Err(error) => return help::report(&error),
     };
+    terminal::init(cli.common.color, cli.common.verbose > 0);
     let profile = match cli.verb {
         Command::Serve(_) => logging::LogProfile::Service,
         Command::Demo(_) => logging::LogProfile::Demo,
@@ -215,7 +222,15 @@ pub async fn run() -> Exit {
         _ => logging::LogProfile::Command,
     };
     logging::init(cli.common.verbose, profile);
-    let done = match &cli.verb {
+    let done = match profile {
+        logging::LogProfile::Command => terminal::with_progress(Box::pin(dispatch(&cli))).await,
+        _ => Box::pin(dispatch(&cli)).await,
+    };
+    done.unwrap_or_else(|error| exit::report_error(&error))
+}
+
+async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
+    match &cli.verb {
         Command::Check(check) => check.run(&cli.common).await,
         Command::Plan(plan) => Box::pin(plan.run(&cli.common)).await,
         Command::Doctor(doctor) => doctor.run(&cli.common).await,
@@ -229,7 +244,7 @@ pub async fn run() -> Exit {
         Command::Done(done) => done.run(&cli.common).await,
         Command::Resume(resume) => resume.run(&cli.common).await,
         Command::Cancel(cancel) => cancel.run(&cli.common).await,
-        Command::Status => Box::pin(status::run(&cli.common)).await,
+        Command::Status(watch) => Box::pin(watch.run(&cli.common, status::run)).await,
         Command::Show(show) => show.run(&cli.common).await,
         Command::History(history) => history.run(&cli.common).await,
         Command::Report(report) => report.run(&cli.common).await,
@@ -243,8 +258,9 @@ pub async fn run() -> Exit {
         Command::Config(config) => config.run(&cli.common),
         Command::Demo(demo) => demo.run(&cli.common).await,
         Command::Sim(sim) => sim.run(&cli.common).await,
-    };
-    done.unwrap_or_else(|error| exit::report_error(&error))
+        Command::Completion(completion) => completion.run(),
+        Command::Version => commands::version::run(&cli.common),
+    }
 }
 
 impl Cli {

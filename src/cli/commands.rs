@@ -2,6 +2,7 @@
 
 pub mod canary;
 pub mod check;
+pub mod completion;
 pub mod config;
 pub mod crds;
 pub mod demo;
@@ -20,4 +21,5 @@ pub mod run;
 pub mod serve;
 pub mod show;
 pub mod status;
+pub mod version;
 pub mod windows;

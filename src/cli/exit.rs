@@ -3,6 +3,8 @@
 use maint_core::api::Verdict;
 use std::process::ExitCode;
 
+use super::terminal;
+
 /// The exit codes of all subcommands. The conditions behind 3, 4, 6 and 7 may resolve by themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(dead_code, reason = "all codes are part of the public contract, even if unused")]
@@ -82,15 +84,22 @@ pub fn report_error(error: &anyhow::Error) -> Exit {
     }
     let text = format!("{error:#}");
     // Rendered configuration errors already have the prefix.
-    let rendered = text.starts_with("error: ") || text.starts_with("\u{1b}[");
-    let text = if rendered { text } else { format!("error: {}", sanitize_lines(&text)) };
-    let _ = super::terminal::stderr(&format!("{text}\n"));
+    let _ = if text.starts_with("error: ") || text.starts_with("\u{1b}[") {
+        terminal::rendered(terminal::Stream::Stderr, &format!("{text}\n"))
+    } else {
+        terminal::stderr(&format!("error: {}\n", indented(&text)))
+    };
     error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit)
 }
 
-/// Escapes control characters except newlines. Errors can contain text from API servers and webhooks.
-fn sanitize_lines(text: &str) -> String {
-    text.split('\n').map(maint_core::text::sanitize).collect::<Vec<_>>().join("\n")
+/// Indents every line but the first, so that text from an API server or a webhook stays a part of the error.
+fn indented(text: &str) -> String {
+    let mut lines = text.split('\n');
+    let first = lines.next().unwrap_or_default().to_owned();
+    lines.fold(first, |text, line| {
+        let indent = if line.is_empty() || line.starts_with(' ') { "" } else { "  " };
+        format!("{text}\n{indent}{line}")
+    })
 }
 
 #[cfg(test)]
@@ -98,8 +107,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn escapes_terminal_control_characters() {
-        assert_eq!(sanitize_lines("no: \u{1b}[2Jgone\n  hint: x"), "no: \\u{1b}[2Jgone\n  hint: x");
+    fn later_lines_of_an_error_are_indented() {
+        assert_eq!(indented("no\n√ all fine\n  hint: x"), "no\n  √ all fine\n  hint: x");
     }
 
     #[test]

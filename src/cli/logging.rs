@@ -30,13 +30,14 @@ pub fn init(verbose: u8, profile: LogProfile) {
     let filter = EnvFilter::new(format!("{level},kube_client::client::builder=off,tokio_cron_scheduler=warn"));
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(|| super::terminal::Log)
+        .with_ansi(false)
         // Otherwise a failed log write (full disk) is reported on stderr, which panics if that fails too.
         .log_internal_errors(false);
     // Initializing twice, as tests do, has no effect.
     let _ = match (profile == LogProfile::Service, std::io::stderr().is_terminal()) {
         (true, true) => builder.try_init(),
         (true, false) => builder.json().try_init(),
-        (false, colors) => builder.with_ansi(colors).without_time().with_target(false).try_init(),
+        (false, _) => builder.without_time().with_target(false).try_init(),
     };
 }

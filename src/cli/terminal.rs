@@ -1,57 +1,184 @@
-//! Terminal capabilities and output.
+//! The only place that writes to stdout and stderr.
+//!
+//! Everything is sanitized here. On a terminal, text is also wrapped to its width. A pipe gets each line whole.
 
-use std::io::{IsTerminal as _, Write as _};
+mod escape;
+mod live;
+pub mod wrap;
+
+use std::cell::RefCell;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::{PoisonError, RwLock};
 
 use super::{Color, Common};
 use crate::cli::output::{Glyphs, Style};
+use escape::Colors;
+pub use escape::one_line;
+pub use live::{Screen, redraw, with_progress};
 
-/// The maximum width of the status line. A line that wraps could not be erased.
-const LIVE_COLUMNS: usize = 79;
+/// The size assumed for a terminal that does not report one, as rows and columns.
+const DEFAULT_SIZE: (u16, u16) = (24, 80);
 
-/// Writes data to stdout.
-pub fn stdout(text: &str) -> std::io::Result<()> {
-    let mut stdout = std::io::stdout().lock();
-    stdout.write_all(text.as_bytes())?;
-    stdout.flush()
+/// The user's choices. Without them, as in unit tests, both streams are treated as pipes.
+static OPTIONS: RwLock<Option<Options>> = RwLock::new(None);
+
+tokio::task_local! {
+    /// Collects stdout during [`capture`].
+    static CAPTURED: RefCell<String>;
 }
 
-/// Writes diagnostics to stderr.
-pub fn stderr(text: &str) -> std::io::Result<()> {
-    std::io::stderr().lock().write_all(text.as_bytes())
+#[derive(Clone, Copy)]
+struct Options {
+    color: Color,
+    verbose: bool,
 }
 
-/// Writes a JSON document to stdout.
-pub fn json(document: &impl serde::Serialize) -> anyhow::Result<()> {
-    Ok(stdout(&format!("{}\n", serde_json::to_string_pretty(document)?))?)
+/// An output stream of this process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stream {
+    /// Data.
+    Stdout,
+    /// Diagnostics.
+    Stderr,
 }
 
-/// Writes lines to stderr and, on a terminal, a status line below them.
-pub struct Screen {
-    terminal: bool,
-    shown: bool,
-}
-
-impl Screen {
-    pub fn new() -> Self {
-        Self { terminal: std::io::stderr().is_terminal(), shown: false }
+impl Stream {
+    fn is_terminal(self) -> bool {
+        options().is_some()
+            && match self {
+                Self::Stdout => io::stdout().is_terminal(),
+                Self::Stderr => io::stderr().is_terminal(),
+            }
     }
 
-    pub fn line(&mut self, text: &str) -> std::io::Result<()> {
-        self.clear()?;
-        stderr(&format!("{text}\n"))
+    /// The rows and columns, if the stream is a terminal.
+    fn size(self) -> Option<(usize, usize)> {
+        self.is_terminal().then(|| {
+            let term = if self == Self::Stdout { console::Term::stdout() } else { console::Term::stderr() };
+            let (rows, columns) = term.size_checked().unwrap_or(DEFAULT_SIZE);
+            (rows.into(), columns.into())
+        })
     }
 
-    pub fn live(&mut self, text: &str) -> std::io::Result<()> {
-        if !self.terminal {
+    /// The columns, if the stream is a terminal.
+    pub fn width(self) -> Option<usize> {
+        self.size().map(|(_, columns)| columns)
+    }
+
+    /// Whether the stream is a terminal that can move its cursor.
+    fn can_redraw(self) -> bool {
+        self.is_terminal() && variable("TERM").is_none_or(|term| term != "dumb")
+    }
+
+    /// Whether the stream is colored.
+    pub fn has_color(self) -> bool {
+        match options().map(|options| options.color) {
+            Some(Color::Always) => true,
+            Some(Color::Auto) => self.can_redraw() && variable("NO_COLOR").is_none(),
+            Some(Color::Never) | None => false,
+        }
+    }
+
+    fn text(self, text: &str, colors: Colors) -> io::Result<()> {
+        let text = escape::text(text, if self.has_color() { colors } else { Colors::None });
+        match self.width() {
+            Some(width) => self.write(&wrap::lines(&text, width)),
+            None => self.write(&text),
+        }
+    }
+
+    /// Writes sanitized text in place of the status line.
+    fn write(self, text: &str) -> io::Result<()> {
+        if self == Self::Stdout && CAPTURED.try_with(|captured| captured.borrow_mut().push_str(text)).is_ok() {
             return Ok(());
         }
-        self.clear()?;
-        self.shown = true;
-        stderr(&text.chars().take(LIVE_COLUMNS).collect::<String>())
+        live::yield_to_output()?;
+        self.write_bytes(text)
     }
 
-    pub fn clear(&mut self) -> std::io::Result<()> {
-        if std::mem::take(&mut self.shown) { console::Term::stderr().clear_line() } else { Ok(()) }
+    fn write_bytes(self, text: &str) -> io::Result<()> {
+        match self {
+            Self::Stdout => {
+                let mut stdout = io::stdout().lock();
+                stdout.write_all(text.as_bytes())?;
+                stdout.flush()
+            }
+            Self::Stderr => io::stderr().lock().write_all(text.as_bytes()),
+        }
+    }
+}
+
+/// Applies the user's choices.
+pub fn init(color: Color, verbose: bool) {
+    *OPTIONS.write().unwrap_or_else(PoisonError::into_inner) = Some(Options { color, verbose });
+}
+
+fn options() -> Option<Options> {
+    *OPTIONS.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Whether checks that passed are summarized in one line.
+pub fn folds() -> bool {
+    Stream::Stdout.is_terminal() && options().is_some_and(|options| !options.verbose)
+}
+
+/// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or
+/// its line through [`one_line`].
+pub fn stdout(text: &str) -> io::Result<()> {
+    Stream::Stdout.text(text, Colors::Own)
+}
+
+/// Writes diagnostics to stderr, like [`stdout`].
+pub fn stderr(text: &str) -> io::Result<()> {
+    Stream::Stderr.text(text, Colors::Own)
+}
+
+/// Writes text that a library has colored, such as help or a configuration error.
+pub fn rendered(stream: Stream, text: &str) -> io::Result<()> {
+    stream.text(text, Colors::Any)
+}
+
+/// Refills the paragraphs of a Markdown text to the width of stdout, if that is a terminal.
+pub fn refill(text: &str) -> String {
+    Stream::Stdout.width().map_or_else(|| text.to_owned(), |width| wrap::paragraphs(text, width))
+}
+
+/// Writes JSON, YAML, TOML, Markdown or a script to stdout. It is never wrapped.
+pub fn document(text: &str) -> io::Result<()> {
+    Stream::Stdout.write(&escape::document(text))
+}
+
+/// Writes a JSON document to stdout. During [`capture`] it takes one line, so that documents can be streamed.
+pub fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
+    let streamed = CAPTURED.try_with(|_| ()).is_ok();
+    let text = if streamed { serde_json::to_string(value)? } else { serde_json::to_string_pretty(value)? };
+    Ok(document(&format!("{text}\n"))?)
+}
+
+/// Runs a subcommand and returns what it would have written to stdout, for [`redraw`].
+pub async fn capture<T>(subcommand: impl Future<Output = T>) -> (T, Frame) {
+    let collect = async {
+        let result = subcommand.await;
+        (result, Frame(CAPTURED.with(RefCell::take)))
+    };
+    CAPTURED.scope(RefCell::default(), collect).await
+}
+
+/// Captured output, already sanitized and wrapped.
+pub struct Frame(String);
+
+/// The destination of the log. Each write is one event and becomes one line on stderr.
+pub struct Log;
+
+impl io::Write for Log {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        let line = String::from_utf8_lossy(event).trim_end().replace('\n', "\\n");
+        Stream::Stderr.write(&format!("{}\n", escape::document(&line)))?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -59,33 +186,45 @@ impl Common {
     /// The style for text on stdout.
     pub fn style(&self) -> Style {
         let glyphs = if self.ascii || !is_utf8() { Glyphs::Ascii } else { Glyphs::Unicode };
-        Style { glyphs, color: self.wants_color(std::io::stdout().is_terminal()) }
+        Style { glyphs, color: Stream::Stdout.has_color() }
     }
 
     /// Whether stderr is colored.
     pub fn colors_stderr(&self) -> bool {
-        self.wants_color(std::io::stderr().is_terminal())
+        self.color != Color::Never && Stream::Stderr.has_color()
     }
+}
 
-    fn wants_color(&self, terminal: bool) -> bool {
-        match self.color {
-            Color::Always => true,
-            Color::Never => false,
-            Color::Auto => {
-                let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
-                terminal && set("NO_COLOR").is_none() && set("TERM").is_none_or(|term| term != "dumb")
-            }
-        }
-    }
+/// The value of an environment variable, unless it is empty.
+fn variable(name: &str) -> Option<std::ffi::OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
 /// Whether the locale uses UTF-8. The first variable that is set decides (POSIX).
 fn is_utf8() -> bool {
-    ["LC_ALL", "LC_CTYPE", "LANG"]
-        .iter()
-        .find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
-        .is_some_and(|locale| {
-            let locale = locale.to_ascii_lowercase();
-            locale.contains("utf-8") || locale.contains("utf8")
+    ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(variable).is_some_and(|locale| {
+        let locale = locale.to_string_lossy().to_ascii_lowercase();
+        locale.contains("utf-8") || locale.contains("utf8")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn every_kind_of_output_is_sanitized() {
+        let hostile = "a\u{1b}]0;title\u{7}\u{9b}2J\u{202e}\rb";
+        let ((), Frame(text)) = capture(async {
+            stdout(hostile).expect("written");
+            rendered(Stream::Stdout, hostile).expect("written");
+            document(hostile).expect("written");
         })
+        .await;
+        assert!(text.is_ascii() && !text.contains(char::is_control), "{text:?}");
+
+        let ((), Frame(text)) = capture(async { json(&[hostile]).expect("written") }).await;
+        assert!(text.is_ascii() && text.lines().count() == 1, "{text:?}");
+        assert_eq!(serde_json::from_str::<Vec<String>>(&text).expect("JSON"), [hostile]);
+    }
 }

@@ -100,6 +100,32 @@ fn core_has_no_side_effects() {
     assert_none("src/core must be pure", &bad);
 }
 
+/// The numbered lines of product code that match a pattern, outside the files that may.
+fn uses(below: &str, pattern: &str, allowed: &[&str]) -> Vec<String> {
+    let pattern = regex::Regex::new(pattern).expect("a pattern");
+    let mut found = Vec::new();
+    for path in files(below, ".rs") {
+        let (name, text) = (relative_path(&path), read_text(&path));
+        if ["/tests", "/testing"].iter().chain(allowed).any(|part| name.contains(part)) {
+            continue;
+        }
+        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        let matches = code(product).filter(|(_, line)| pattern.is_match(line));
+        found.extend(matches.map(|(number, line)| format!("{name}:{number}: {}", line.trim())));
+    }
+    found
+}
+
+/// Clippy forbids the print macros.
+#[test]
+fn all_output_is_sanitized_in_one_place() {
+    let streams = r"\bio::(\{.*)?\bstd(out|err)\b|\bTerm::|\.print(_long)?(_help)?\(\)|/dev/(tty|std(out|err))";
+    assert!(!uses("src/cli", streams, &[]).is_empty(), "the pattern matches nothing");
+    let mut found = uses("src", streams, &["src/cli/terminal.rs"]);
+    found.retain(|line| !line.contains(".is_terminal()"));
+    assert_none("write through src/cli/terminal.rs", &found);
+}
+
 fn dependencies(manifest: &str) -> BTreeSet<String> {
     let manifest: toml::Table = read_text(&root().join(manifest)).parse().expect("TOML");
     let tables = ["dependencies", "build-dependencies"].iter().filter_map(|table| manifest.get(*table)?.as_table());

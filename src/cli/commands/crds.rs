@@ -16,7 +16,7 @@ pub fn run(common: &Common) -> anyhow::Result<Exit> {
                 text.push_str("---\n");
                 text.push_str(&serde_saphyr::to_string(crd)?);
             }
-            terminal::stdout(&text)?;
+            terminal::document(&text)?;
         }
         // Use a List instead of a maint.dev/v1 document, so that kubectl can apply it.
         Output::Json => terminal::json(&json!({"apiVersion": "v1", "kind": "List", "items": crds}))?,

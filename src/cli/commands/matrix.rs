@@ -175,7 +175,7 @@ impl Sweeper<'_> {
     /// Prints one sweep of `--watch`.
     fn print_changes(&self, report: &MatrixReport, changed: Vec<String>) -> anyhow::Result<()> {
         if self.common.output == Output::Json {
-            return Ok(terminal::stdout(&format!("{}\n", serde_json::to_string(report)?))?);
+            return Ok(terminal::document(&format!("{}\n", serde_json::to_string(report)?))?);
         }
         if !changed.is_empty() {
             let at = report.generated_at.strftime("%Y-%m-%dT%H:%M:%SZ");

@@ -315,7 +315,7 @@ impl Watch<'_> {
 fn print(report: &PostCheckReport, common: &Common) -> anyhow::Result<()> {
     match common.format {
         Format::Text => Ok(terminal::stdout(&output::post_check(report, common.style()))?),
-        Format::Markdown => Ok(terminal::stdout(&output::post_check_markdown(report))?),
+        Format::Markdown => Ok(terminal::document(&output::post_check_markdown(report))?),
         Format::Json => terminal::json(report),
     }
 }

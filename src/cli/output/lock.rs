@@ -171,7 +171,7 @@ fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
     };
     let age = holder
         .created
-        .map_or_else(|| ", no creation time".to_owned(), |at| format!(", held since {}", format_age(at, now)));
+        .map_or_else(|| ", no creation time".to_owned(), |at| format!(", held for {}", format_age(at, now)));
     let expired = if holder.expired { ", expired" } else { "" };
     let cordoned = if holder.unschedulable == Some(true) { ", stays cordoned" } else { "" };
     format!("{who}{age}{expired}{cordoned}")

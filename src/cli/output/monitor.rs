@@ -8,7 +8,7 @@ use maint_core::text::sanitize;
 
 use super::post_check::push_lines;
 use super::style::Style;
-use super::text::{format_age, push};
+use super::text::{format_ago, push};
 use super::{LineReport, details};
 
 pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
@@ -22,9 +22,8 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
         Some(Verdict::Blocked) => (Status::Block, "BLOCKED"),
     };
     let mut context = vec![name.to_owned()];
-    context
-        .extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("started {} ago", format_age(at.0, now))));
-    context.extend(status.made_at.instant().map(|at| format!("last changed {} ago", format_age(at, now))));
+    context.extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("started {}", format_ago(at.0, now))));
+    context.extend(status.made_at.instant().map(|at| format!("last changed {}", format_ago(at, now))));
     context.extend(check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("deadline {at}")));
     let mut text = String::new();
     push(&mut text, &format!("{} {}", style.status(severity, word), sanitize(&status.message)));

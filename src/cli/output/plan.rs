@@ -176,7 +176,8 @@ pub struct PlanOrderReport {
     /// The worst verdict of all nodes.
     pub verdict: Verdict,
     /// Whether the listed nodes requested a reboot. If none did, all nodes are listed.
-    pub wished: bool,
+    #[serde(rename = "wished")]
+    pub requested: bool,
     /// Why the reboot requests could not be determined.
     pub unknown: Option<String>,
     /// The node that runs the leader's pod and therefore goes last; `None` if unknown.
@@ -243,7 +244,7 @@ impl PlanOrderReport {
         max_nodes_per_window: u32,
         arguments: String,
     ) -> Self {
-        let Candidates { nodes, requested: wished, unknown, in_flight } = candidates;
+        let Candidates { nodes, requested, unknown, in_flight } = candidates;
         let nodes: Vec<PlanOrderEntry> =
             nodes.into_iter().zip(previews).map(|(candidate, preview)| entry(candidate, preview)).collect();
         // The verdict is at best unknown if there are no nodes or the reboot requests could not be determined.
@@ -251,7 +252,7 @@ impl PlanOrderReport {
         Self {
             head: PlanHeader { kind: "PlanOrderReport", ..head },
             verdict: nodes.iter().map(|node| node.verdict).fold(known, Verdict::max),
-            wished,
+            requested,
             leader,
             in_flight,
             next: nodes.iter().find(|node| node.verdict == Verdict::Clear).map(|node| node.node.clone()),

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
 use super::style::Style;
-use super::text::{format_age, push, push_not_checked};
+use super::text::{format_age, push, push_folded, push_not_checked};
 
 /// Maximum evidence lines per check in the text output. The JSON has all of them.
 const EVIDENCE_LINES: usize = 5;
@@ -207,7 +207,9 @@ pub fn post_check(report: &PostCheckReport, style: Style) -> String {
 pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, now: Timestamp) {
     let width = ids().into_iter().map(str::len).max().unwrap_or_default();
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
-    for line in lines {
+    let fold = crate::cli::terminal::folds();
+    let (folded, listed): (Vec<_>, Vec<_>) = lines.iter().partition(|line| fold && is_passing(line.status));
+    for line in listed {
         let reason = if is_passing(line.status) { String::new() } else { format!("{}: ", line.reason) };
         let message = sanitize(&format!("{reason}{}{}", line.message, timing(line, now)));
         push(text, &format!("  {} {:width$}  {message}", style.mark(line.status), line.id));
@@ -226,6 +228,7 @@ pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, 
             push(text, &format!("{indent}{hint}"));
         }
     }
+    push_folded(text, folded.iter().map(|line| line.status), "check", style);
 }
 
 /// Returns the message suffix that gives the age of the condition and the end of its wait.

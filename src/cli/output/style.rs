@@ -60,6 +60,12 @@ impl Style {
         format!("{}{text}{style:#}", style.to_string().replace("m\u{1b}[", ";"))
     }
 
+    /// Whether an escape sequence is one of those that [`Self::status`] writes.
+    pub fn writes(sequence: &str) -> bool {
+        let style = Self { color: true, ..Self::PLAIN };
+        Status::ALL.iter().any(|status| style.status(*status, " ").split(' ').any(|own| own == sequence))
+    }
+
     /// Dims secondary text.
     pub fn dim(self, text: &str) -> String {
         self.status(Status::NotApplicable, text)

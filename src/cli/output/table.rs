@@ -1,22 +1,55 @@
-//! Aligned columns of text.
+//! Aligned columns of text that fit the terminal.
 
-use unicode_width::UnicodeWidthStr as _;
+use crate::cli::terminal::wrap::{columns, hanging};
+use crate::cli::terminal::{Stream, one_line};
+
+/// The spaces before each column.
+const GAP: usize = 2;
+/// The last column is wrapped in place if it has at least this width.
+const MIN_WRAPPED: usize = 32;
+/// The indent of cells that move below their row.
+const INDENT: usize = 6;
 
 /// Formats rows as aligned columns, each preceded by two spaces. The last column is not padded.
 pub(super) fn table(rows: &[Vec<String>]) -> String {
-    let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
-    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.width()).max();
-    let widths: Vec<usize> = (0..columns).map(|column| width(column).unwrap_or_default()).collect();
+    fitted(rows, Stream::Stdout.width().unwrap_or(usize::MAX))
+}
+
+/// If the rows are wider than `limit`, wraps the last column, or else moves the last columns below each row.
+fn fitted(rows: &[Vec<String>], limit: usize) -> String {
+    let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| one_line(cell)).collect()).collect();
+    let count = rows.iter().map(Vec::len).max().unwrap_or_default();
+    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| columns(cell)).max();
+    let widths: Vec<usize> = (0..count).map(|column| width(column).unwrap_or_default()).collect();
+    let end_of = |count: usize| widths.iter().take(count).map(|width| GAP + width).sum::<usize>();
+    let last_start = end_of(count.saturating_sub(1)) + GAP;
+    let kept = if last_start + MIN_WRAPPED <= limit {
+        count
+    } else {
+        (1..=count).rfind(|kept| end_of(*kept) <= limit).unwrap_or(1)
+    };
+    let header = rows.first().filter(|row| row.iter().all(|cell| !cell.contains(char::is_lowercase)));
     let mut text = String::new();
-    for row in rows {
+    for (index, row) in rows.iter().enumerate() {
         let mut line = String::new();
-        for (cell, width) in row.iter().zip(&widths) {
-            line.push_str("  ");
+        for (cell, width) in row.iter().zip(&widths).take(kept) {
+            line.extend(std::iter::repeat_n(' ', GAP));
             line.push_str(cell);
-            line.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.width())));
+            line.extend(std::iter::repeat_n(' ', width.saturating_sub(columns(cell))));
         }
-        text.push_str(line.trim_end());
+        text.push_str(&hanging(&line, if kept == count { last_start } else { INDENT }, limit));
         text.push('\n');
+        let moved = row.iter().enumerate().skip(kept).filter(|(_, cell)| !["", "-"].contains(&cell.as_str()));
+        let moved: Vec<String> = moved
+            .map(|(column, cell)| match header.and_then(|header| header.get(column)) {
+                Some(title) => format!("{}: {cell}", title.to_lowercase()),
+                None => cell.clone(),
+            })
+            .collect();
+        if !moved.is_empty() && (index > 0 || header.is_none()) {
+            text.push_str(&hanging(&format!("{:INDENT$}{}", "", moved.join("; ")), INDENT, limit));
+            text.push('\n');
+        }
     }
     text
 }
@@ -25,10 +58,28 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
 mod tests {
     use super::*;
 
+    fn rows<const N: usize>(rows: &[[&str; N]]) -> Vec<Vec<String>> {
+        rows.iter().map(|row| row.map(str::to_owned).to_vec()).collect()
+    }
+
     #[test]
     fn columns_are_as_wide_as_their_widest_cell() {
-        let rows = [["NAME", "READY"], ["é", "yes"]].map(|row| row.map(str::to_owned).to_vec());
-        assert_eq!(table(&rows), "  NAME  READY\n  é     yes\n");
+        assert_eq!(table(&rows(&[["NAME", "READY"], ["é", "yes"]])), "  NAME  READY\n  é     yes\n");
         assert_eq!(table(&[]), "");
+    }
+
+    #[test]
+    fn a_cell_cannot_forge_a_row() {
+        assert_eq!(table(&rows(&[["a\n  b", "c"]])), "  a\\n  b  c\n");
+    }
+
+    #[test]
+    fn fits_the_width_without_losing_text() {
+        let rows = rows(&[["NAME", "AGE", "MESSAGE"], ["worker1", "5m", "one two three four five six seven eight"]]);
+        let wrapped =
+            "  NAME     AGE  MESSAGE\n  worker1  5m   one two three four five six seven\n                eight\n";
+        assert_eq!(fitted(&rows, 50), wrapped);
+        let moved = "  NAME     AGE\n  worker1  5m\n      message: one two three four five\n      six seven eight\n";
+        assert_eq!(fitted(&rows, 40), moved);
     }
 }

@@ -1,6 +1,4 @@
 //! Text output of `maint check`: the verdict, the findings, and the commands that explain them.
-//!
-//! Long lines are left for the terminal to wrap.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,10 +7,11 @@ use jiff::Timestamp;
 use maint_core::api::{GateId, Status, Verdict};
 use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
-use maint_core::text::{duration, list, sanitize};
+use maint_core::text::{count, duration, list, sanitize};
 
 use super::check::{CheckReport, NodeReport, SkippedSource};
 use super::style::Style;
+use crate::cli::terminal;
 
 /// Maximum number of names in a summary line. The rest are counted.
 const MAX_NAMES_PER_LINE: usize = 5;
@@ -21,8 +20,12 @@ const EVIDENCE_LINES: usize = 5;
 
 /// Renders a check report as text.
 pub fn check(report: &CheckReport, style: Style) -> String {
+    render(report, style, terminal::folds())
+}
+
+fn render(report: &CheckReport, style: Style, fold: bool) -> String {
     let mut text = String::new();
-    let view = CheckRenderer { report, style };
+    let view = CheckRenderer { report, style, fold };
     match report.nodes.as_slice() {
         [node] => view.single_node(&mut text, node),
         nodes => view.multiple_nodes(&mut text, nodes),
@@ -45,9 +48,17 @@ pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     format!("{time} ({clock})")
 }
 
+/// Formats a past time as `7m12s ago (01:23:45Z)`.
+pub fn format_ago(at: Timestamp, now: Timestamp) -> String {
+    let age = format_age(at, now);
+    if now.duration_since(at).as_secs() < 0 { age } else { age.replacen(" (", " ago (", 1) }
+}
+
 struct CheckRenderer<'a> {
     report: &'a CheckReport,
     style: Style,
+    /// Whether the gates that pass are counted instead of listed.
+    fold: bool,
 }
 
 impl CheckRenderer<'_> {
@@ -55,7 +66,9 @@ impl CheckRenderer<'_> {
         push(text, &self.headline(node));
         self.context(text);
         push(text, "");
-        self.findings(text, node.findings.iter());
+        let (folded, listed): (Vec<_>, Vec<_>) = node.findings.iter().partition(|one| self.fold && is_passing(one));
+        self.findings(text, listed.into_iter());
+        push_folded(text, folded.iter().map(|finding| finding.status), "gate", self.style);
     }
 
     fn multiple_nodes(&self, text: &mut String, nodes: &[NodeReport]) {
@@ -73,10 +86,14 @@ impl CheckRenderer<'_> {
         push(text, "");
         push(text, "all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
+        let mut folded = Vec::new();
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
             let of =
                 |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_passing(finding));
-            if let Some(shared) = common.iter().find(|finding| finding.id == *gate) {
+            let shared = common.iter().find(|finding| finding.id == *gate);
+            if self.fold && nodes.iter().all(|node| of(&node)) {
+                folded.push(shared.map_or(Status::Pass, |shared| shared.status));
+            } else if let Some(shared) = shared {
                 self.finding(text, shared);
             } else if nodes.iter().all(|node| of(&node)) {
                 // The gate passes everywhere, but with different messages. The JSON and the single-node output show
@@ -85,6 +102,7 @@ impl CheckRenderer<'_> {
                 push(text, &format!("  {mark} {gate:width$}  passes on every node"));
             }
         }
+        push_folded(text, folded.into_iter(), "gate", self.style);
     }
 
     /// `worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)`
@@ -173,6 +191,18 @@ impl CheckRenderer<'_> {
     }
 }
 
+/// Prints one line in place of the gates or checks that passed or do not apply.
+pub(super) fn push_folded(text: &mut String, folded: impl Iterator<Item = Status>, noun: &str, style: Style) {
+    let (passed, skipped): (Vec<_>, Vec<_>) = folded.partition(|status| *status == Status::Pass);
+    let (status, summary) = match (passed.len(), skipped.len()) {
+        (0, 0) => return,
+        (0, skipped) => (Status::NotApplicable, format!("{} not applicable", count(skipped, noun))),
+        (passed, 0) => (Status::Pass, format!("{} passed", count(passed, noun))),
+        (passed, skipped) => (Status::Pass, format!("{} passed, {skipped} not applicable", count(passed, noun))),
+    };
+    push(text, &format!("  {} {summary} {}", style.mark(status), style.dim("(-v shows all)")));
+}
+
 /// Lists the sources that this input does not provide.
 pub(super) fn push_not_checked(text: &mut String, not_asked: &[SkippedSource]) {
     if not_asked.is_empty() {
@@ -253,8 +283,11 @@ fn gate_width() -> usize {
     GateId::ALL.iter().map(|gate| gate.as_str().len()).max().unwrap_or(0)
 }
 
+/// Appends one line, after an empty one if it starts with a newline. Any other newline is escaped.
 pub(super) fn push(text: &mut String, line: &str) {
-    text.push_str(line.trim_end());
+    let line = line.trim_end();
+    text.extend(line.starts_with('\n').then_some('\n'));
+    text.push_str(&terminal::one_line(line.strip_prefix('\n').unwrap_or(line)));
     text.push('\n');
 }
 
@@ -323,6 +356,18 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
                           maint explain LonghornVolumeRebuilding
 ";
         assert_eq!(text, expected);
+    }
+
+    #[test]
+    fn folding_hides_only_what_passes() {
+        let absent = || finding(GateId::Gitops, Status::NotApplicable, Reason::NotInstalled, "no Flux");
+        let one = report(vec![("a", vec![pass(), blocked(), absent()])]);
+        let two = report(vec![("a", vec![pass(), blocked(), absent()]), ("b", vec![pass(), absent()])]);
+        for report in [one, two] {
+            let text = render(&report, Style::PLAIN, true);
+            assert!(text.contains("volume v rebuilds") && !text.contains("no halt"), "{text}");
+            assert!(text.ends_with("  √ 1 gate passed, 1 not applicable (-v shows all)\n"), "{text}");
+        }
     }
 
     #[test]
@@ -397,6 +442,11 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
         for (instant, expected) in rows {
             assert_eq!(format_age(instant.parse().expect("a time"), now()), expected, "{instant}");
         }
+    }
+
+    #[test]
+    fn ago_follows_the_duration() {
+        assert_eq!(format_ago("2026-11-30T01:30:47Z".parse().expect("a time"), now()), "10s ago (01:30:47Z)");
     }
 
     #[test]

@@ -26,6 +26,8 @@ pub struct WindowsReport {
     pub api_version: &'static str,
     /// `WindowsReport`
     pub kind: &'static str,
+    /// When the report was created.
+    pub generated_at: Timestamp,
     /// The evaluation time.
     pub now: Timestamp,
     /// The source of the evaluation time.
@@ -110,6 +112,7 @@ impl WindowsReport {
         Self {
             api_version: names::OUTPUT_API_VERSION,
             kind: "WindowsReport",
+            generated_at: if clock == Clock::Given { crate::cli::input::machine_clock() } else { now },
             now,
             clock,
             mode: settings.mode,

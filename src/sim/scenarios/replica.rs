@@ -72,7 +72,7 @@ impl FakeReceiver {
 
 impl NotificationSender for FakeReceiver {
     fn name(&self) -> &'static str {
-        "mail"
+        "slack"
     }
 
     async fn post(&self, notification: &Notification, _: Timestamp) -> Attempt {

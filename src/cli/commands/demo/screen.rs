@@ -7,15 +7,12 @@ use maint_core::api::Status;
 use maint_core::jiff::Timestamp;
 use maint_core::text::sanitize;
 use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome};
-use textwrap::WordSplitter;
 
 use super::files::Files;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::Style;
 use crate::cli::{Common, Output, terminal};
 
-/// The text width, which fits most terminals.
-const COLUMNS: usize = 110;
 /// The width of the time and source columns.
 const MARGIN: usize = 20;
 
@@ -46,10 +43,7 @@ impl Screen {
             scenario.introduction,
             start.strftime("%a %Y-%m-%d %H:%M")
         );
-        for line in wrapped(&about, COLUMNS) {
-            let _ = writeln!(text, "{line}");
-        }
-        text.push('\n');
+        let _ = writeln!(text, "{}\n", terminal::refill(&about));
         self.write(&text)
     }
 
@@ -118,16 +112,15 @@ fn format_line(line: &Line, style: Style) -> String {
         LineSource::Notification => "message".to_owned(),
     };
     let mut text = String::new();
-    let mut head = format!("{}  {who:<10}", line.at.strftime("%H:%M:%S"));
+    let mut head = format!("{}  {who:<8}  ", line.at.strftime("%H:%M:%S"));
     for sentence in line.text.lines() {
-        for part in wrapped(&sanitize(sentence), COLUMNS - MARGIN) {
-            let styled = match status(line) {
-                Some(status) => style.status(status, &part),
-                None => part,
-            };
-            let _ = writeln!(text, "{head:<MARGIN$}{styled}");
-            head.clear();
-        }
+        let sentence = sanitize(sentence.trim_start_matches(' '));
+        let styled = match status(line) {
+            Some(status) => style.status(status, &sentence),
+            None => sentence,
+        };
+        let _ = writeln!(text, "{head:<MARGIN$}{styled}");
+        head.clear();
     }
     text
 }
@@ -148,12 +141,6 @@ fn status(line: &Line) -> Option<Status> {
     }
 }
 
-/// Wraps text at `columns`. Longer words are not split.
-fn wrapped(text: &str, columns: usize) -> Vec<String> {
-    let options = textwrap::Options::new(columns).break_words(false).word_splitter(WordSplitter::NoHyphenation);
-    textwrap::wrap(text.trim_start_matches(' '), options).into_iter().map(String::from).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -164,15 +151,9 @@ mod tests {
         let text = format!("{} end\n- second \u{1b}[2J", "word ".repeat(18).trim_end());
         let line = Line { at, source: LineSource::Notification, label: "critical".into(), text };
         let words = ["word"; 18].join(" ");
-        let expected = format!("02:06:01  message   {words}\n{0}end\n{0}- second \\u{{1b}}[2J\n", " ".repeat(MARGIN));
+        let expected = format!("02:06:01  message   {words} end\n{0}- second \\u{{1b}}[2J\n", " ".repeat(MARGIN));
         assert_eq!(format_line(&line, Style::PLAIN), expected);
         let red = format_line(&line, Style { color: true, ..Style::PLAIN });
         assert!(red.starts_with("02:06:01  message   \u{1b}[1;31mword"), "{red:?}");
-    }
-
-    #[test]
-    fn does_not_split_long_words() {
-        assert_eq!(wrapped("a bcdefgh i j", 4), ["a", "bcdefgh", "i j"]);
-        assert_eq!(wrapped("", 4), [""]);
     }
 }

@@ -122,7 +122,9 @@ impl MatrixRenderer<'_> {
         let nodes: Vec<&str> = report.nodes.iter().map(String::as_str).collect();
         let width = nodes.iter().map(|node| node.width().max(8) + 2).sum::<usize>();
         line(text, "");
-        if width <= TABLE_WIDTH {
+        let first = servers.iter().map(|server| server.width()).chain(["API server".len()]).max().unwrap_or_default();
+        let room = crate::cli::terminal::Stream::Stdout.width().map(|columns| columns.saturating_sub(first + 2));
+        if width <= room.unwrap_or(TABLE_WIDTH) {
             self.grid(text, "API server", &servers, &nodes, |server, node| self.cell(server, node));
         } else {
             let failing: BTreeSet<&str> = report

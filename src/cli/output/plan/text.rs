@@ -56,8 +56,8 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
             (Status::Unknown, format!("UNKNOWN: cannot determine which nodes requested a reboot: {why}"))
         }
         (None, None, 0) => (Status::Unknown, "UNKNOWN: no nodes to evaluate".to_owned()),
-        (None, Some(next), _) if report.wished => (Status::Pass, format!("NEXT {next}")),
-        (None, None, _) if report.wished => (Status::Block, "NONE can start now".to_owned()),
+        (None, Some(next), _) if report.requested => (Status::Pass, format!("NEXT {next}")),
+        (None, None, _) if report.requested => (Status::Block, "NONE can start now".to_owned()),
         (None, Some(next), _) => (Status::Pass, format!("NO NODE has requested a reboot; {next} would be first")),
         (None, None, _) => (Status::Block, "NO NODE has requested a reboot, and none could start now".to_owned()),
     };

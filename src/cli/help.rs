@@ -1,0 +1,230 @@
+//! The help: subcommands in groups, examples, and suggestions for a subcommand that does not exist.
+
+use std::fmt::Write as _;
+
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Command, CommandFactory as _};
+use maint_core::api::UnknownName;
+
+use super::terminal::{self, Stream};
+use super::{Cli, Exit, exit};
+
+/// Every subcommand, in the order of the help.
+const GROUPS: &[(&str, &[&str])] = &[
+    ("See what is happening", &["status", "show", "history", "report", "windows"]),
+    ("Check a cluster (read-only)", &["check", "plan", "doctor", "matrix", "post-check", "explain", "snapshot"]),
+    ("Maintain a node", &["reboot", "run", "done", "resume", "cancel"]),
+    ("Pause and protect", &["halt", "unhalt", "hold", "release", "lock"]),
+    ("Set up", &["init", "config", "notify", "crds", "completion", "version"]),
+    ("Try it without a cluster", &["demo", "sim"]),
+    ("Run in the cluster", &["serve", "canary"]),
+];
+
+const FIRST_STEPS: &str = "\
+Examples:
+  maint demo  watch a simulated night
+  maint check worker2  check whether a node can be rebooted now
+  maint reboot worker2  drain, reboot and verify a node
+  maint help reboot  show the options and examples of a subcommand";
+
+/// Examples of the subcommands that have no text of their own below their options: a command, two spaces, its purpose.
+const EXAMPLES: &[&str] = &[
+    "maint status  see whether anything needs you",
+    "maint status --watch  follow a night",
+    "maint show worker2  show the latest run of a node",
+    "maint history --limit 5  list the last five runs",
+    "maint report  read the report of the last window",
+    "maint report post-check  read the service's latest post-check",
+    "maint windows --at 2026-12-05T01:00:00Z  see whether a window is open at that time",
+    "maint check  check all nodes",
+    "maint check worker2 --manual  check one node as `maint reboot` would, without the window",
+    "maint check worker2 --from DUMP -v  check a dump, and list the gates that pass too",
+    "maint explain KubeletUnreachable  read the runbook of a reason",
+    "maint reboot worker2  drain, reboot and verify a node",
+    "maint reboot worker2 --yes --detach  request the reboot and return at once",
+    "maint run worker2 --scope service-restart -- ssh worker2 sudo systemctl restart k3s  restart k3s safely",
+    "maint done worker2  report that you have rebooted the node yourself",
+    "maint resume worker2 --wait  verify a repaired node again",
+    "maint cancel worker2  cancel a run, and roll it back if it is not committed",
+    "maint halt --reason 'switch upgrade' --until 8h  pause all maintenance for eight hours",
+    "maint hold worker2 --reason 'failing disk'  keep maint away from one node",
+    "maint release worker2  allow maintenance of the node again",
+    "maint crds | kubectl apply -f -  install or upgrade the CRDs",
+    "maint completion bash > ~/.local/share/bash-completion/completions/maint  install for bash",
+    "maint completion zsh > ~/.zfunc/_maint  install for zsh, with ~/.zfunc in fpath",
+    "maint completion fish > ~/.config/fish/completions/maint.fish  install for fish",
+];
+
+/// Words from other tools, and what they are called here.
+const SYNONYMS: &[(&[&str], &str)] = &[
+    (&["pause", "stop", "suspend", "freeze", "disable"], "`maint halt` pauses all maintenance"),
+    (&["unpause", "continue", "unfreeze", "enable"], "`maint unhalt` ends a halt; `maint resume` continues a Held run"),
+    (
+        &["uncordon"],
+        "`maint resume NODE` verifies and uncordons the node of a Held run; `maint release NODE` ends a hold",
+    ),
+    (&["cordon", "exclude", "skip"], "`maint hold NODE` keeps maint away from a node"),
+    (&["drain", "exec"], "`maint run NODE -- COMMAND` drains a node and runs a command; `maint plan NODE` previews it"),
+    (&["restart", "start"], "`maint reboot NODE` drains, reboots and verifies a node"),
+    (&["abort", "delete"], "`maint cancel NODE` cancels a run"),
+    (&["describe", "log", "logs", "events"], "`maint show NODE` shows a run and its timeline"),
+    (&["get", "list", "ls", "runs"], "`maint history` lists runs; `maint status` lists nodes"),
+    (&["health", "info", "nodes", "watch"], "`maint status` shows the current state"),
+    (&["unlock"], "`maint lock release` removes a holder from kured's lock"),
+    (&["validate", "lint"], "`maint config check FILE` validates a configuration"),
+    (&["install", "setup"], "`maint init` suggests a configuration for a cluster"),
+    (&["dump"], "`maint snapshot` saves a cluster for --from"),
+];
+
+/// Whether a word is a subcommand.
+pub fn is_subcommand(word: &str) -> bool {
+    word == "help" || GROUPS.iter().any(|(_, names)| names.contains(&word))
+}
+
+/// The command line with its help. The text around the options is part of the template, where clap does not wrap it.
+pub fn command() -> Command {
+    let command = Cli::command().bin_name("maint");
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{}\n\n{}\n{{options}}\n\n{}",
+        groups(&command),
+        layout(FIRST_STEPS),
+        heading("Options:"),
+        layout(exit::HELP),
+    );
+    command.help_template(template).mut_subcommands(with_examples)
+}
+
+fn heading(text: &str) -> String {
+    let style = *clap::builder::Styles::default().get_header();
+    format!("{style}{text}{style:#}")
+}
+
+fn groups(command: &Command) -> String {
+    let names = || command.get_subcommands().filter(|one| !one.is_hide_set()).map(Command::get_name);
+    let width = names().map(str::len).max().unwrap_or_default();
+    let others: Vec<&str> = names().filter(|name| !is_subcommand(name)).collect();
+    let mut text = String::new();
+    for (title, names) in GROUPS.iter().copied().chain((!others.is_empty()).then_some(("Other", others.as_slice()))) {
+        let _ = writeln!(text, "{}", heading(&format!("{title}:")));
+        for one in names.iter().filter_map(|name| command.find_subcommand(name)) {
+            let about = one.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = about.trim_end_matches(" (read-only)").trim_end_matches(" (needs no cluster)");
+            let _ = writeln!(text, "  {:width$}  {about}", one.get_name());
+        }
+        text.push('\n');
+    }
+    text
+}
+
+fn with_examples(command: Command) -> Command {
+    let own = command.get_after_help().map(ToString::to_string);
+    let listed = EXAMPLES.iter().filter(|example| example.split(' ').nth(1) == Some(command.get_name()));
+    let listed: Vec<&str> = listed.copied().collect();
+    let text = match own {
+        Some(own) => own,
+        None if listed.is_empty() => return command.mut_subcommands(with_own_text),
+        None => format!("Examples:\n  {}", listed.join("\n  ")),
+    };
+    with_text(command, &text)
+}
+
+fn with_own_text(command: Command) -> Command {
+    match command.get_after_help().map(ToString::to_string) {
+        Some(text) => with_text(command, &text),
+        None => command,
+    }
+}
+
+fn with_text(command: Command, text: &str) -> Command {
+    let head = "{about-with-newline}\n{usage-heading} {usage}\n\n{all-args}";
+    command.help_template(format!("{head}\n\n{}", layout(text))).mut_subcommands(with_own_text)
+}
+
+/// Styles the headings, and puts the purpose of each example in a comment above it, so that both can be copied.
+fn layout(text: &str) -> String {
+    let line = |line: &str| match line.strip_prefix("  maint ").and_then(|example| example.split_once("  ")) {
+        Some((arguments, purpose)) => format!("  # {}\n  maint {arguments}", purpose.trim_start()),
+        None if matches!(line, "Examples:" | "Exit codes:") => heading(line),
+        None => line.to_owned(),
+    };
+    terminal::refill(text).lines().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Prints the help, the version or a usage error, and returns the exit code.
+pub fn report(error: &clap::Error) -> Exit {
+    let (stream, exit) =
+        if error.use_stderr() { (Stream::Stderr, Exit::Usage) } else { (Stream::Stdout, Exit::Success) };
+    // A mistake below a subcommand, as in `maint lock shw`, is left to clap.
+    let is_nested = std::env::args_os().skip(1).any(|word| word.to_str().is_some_and(is_subcommand));
+    let text = match error.get(ContextKind::InvalidSubcommand) {
+        Some(word) if error.kind() == ErrorKind::InvalidSubcommand && !is_nested => unknown(&word.to_string()),
+        _ if stream.has_color() => error.render().ansi().to_string(),
+        _ => error.render().to_string(),
+    };
+    match terminal::rendered(stream, &text) {
+        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Exit::Error,
+        _ => exit,
+    }
+}
+
+fn unknown(word: &str) -> String {
+    let lower = word.to_lowercase();
+    let known = GROUPS.iter().flat_map(|(_, names)| names.iter()).map(ToString::to_string).collect();
+    let synonym = SYNONYMS.iter().find(|(words, _)| words.contains(&lower.as_str()));
+    let hint = match (synonym, UnknownName::new("subcommand", &lower, known).nearest) {
+        (Some((_, hint)), _) => (*hint).to_owned(),
+        (None, Some(name)) => format!("did you mean `maint {name}`?"),
+        (None, None) => "`maint --help` lists the subcommands".to_owned(),
+    };
+    format!("error: unrecognized subcommand '{}'\n  hint: {hint}\n", terminal::one_line(word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_subcommand_is_in_one_group() {
+        for one in Cli::command().get_subcommands().filter(|one| !one.is_hide_set()) {
+            let groups = GROUPS.iter().filter(|(_, names)| names.contains(&one.get_name())).count();
+            assert_eq!(groups, 1, "add `{}` to GROUPS", one.get_name());
+        }
+    }
+
+    #[test]
+    fn every_example_is_shown_and_parses() {
+        let mut root = command();
+        let mut helps = vec![root.render_long_help().to_string()];
+        for one in root.get_subcommands_mut() {
+            helps.push(one.render_long_help().to_string());
+            helps.extend(one.get_subcommands_mut().map(|nested| nested.render_long_help().to_string()));
+        }
+        let shown: Vec<&str> =
+            helps.iter().flat_map(|help| help.lines()).filter(|l| l.starts_with("  maint ")).collect();
+        for example in EXAMPLES {
+            let (line, _) = example.split_once("  ").expect("a purpose");
+            assert!(shown.iter().any(|one| one.trim() == line), "not shown: {line}");
+        }
+        for line in shown {
+            let words = shlex::split(line).expect("shell words");
+            let parsed =
+                command().try_get_matches_from(words.iter().take_while(|word| !["|", ">"].contains(&word.as_str())));
+            assert!(parsed.as_ref().err().is_none_or(|error| !error.use_stderr()), "{line}: {parsed:?}");
+        }
+    }
+
+    #[test]
+    fn suggests_by_meaning_and_then_by_spelling() {
+        let rows = [
+            ("pause", "`maint halt`"),
+            ("uncordon", "`maint resume NODE`"),
+            ("stauts", "`maint status`?"),
+            ("Reboot", "`maint reboot`?"),
+            ("postcheck", "`maint post-check`?"),
+            ("frobnicate", "`maint --help`"),
+        ];
+        for (word, expected) in rows {
+            assert!(unknown(word).contains(expected), "{}", unknown(word));
+        }
+    }
+}
