@@ -36,10 +36,10 @@ fn open_closed_and_never() {
 fn as_json() {
     let (_folder, path) = folder(&[("maint.toml", TEXT)]);
     let config = format!("{path}/maint.toml");
-    assert_run!(
-        "windows_json",
-        maint(&["windows", "--config", &config, "--at", "2026-10-22T23:00:07Z", "-o", "json"]).without(&path)
-    );
+    let mut run = maint(&["windows", "--config", &config, "--at", "2026-10-22T23:00:07Z", "-o", "json"]).without(&path);
+    let document: serde_json::Value = serde_json::from_str(&run.stdout).expect("one document");
+    run.stdout = run.stdout.replace(document["generatedAt"].as_str().expect("a time"), "NOW");
+    assert_run!("windows_json", run);
 }
 
 #[test]
