@@ -1,0 +1,200 @@
+//! What a user does next about a run. Notifications, `maint show`, `maint status` and `maint doctor` all use it.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::record::{Maintenance, MaintenanceSpec, MaintenanceStatus};
+use super::{Action, Outcome, Phase, Reason};
+use crate::text::quoted;
+
+/// The scope of `maint reboot` without `--scope`.
+const DEFAULT_SCOPE: &str = "reboot";
+
+/// A command, and when to run it. It is displayed as `advice: command`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NextStep {
+    /// What to do first or what the command is for, as a sentence without a period that leads to the command.
+    pub advice: String,
+    /// The command, quoted for a shell.
+    pub command: String,
+    /// Whether the user has to act. Otherwise the command is only an option.
+    pub required: bool,
+}
+
+impl NextStep {
+    /// A step that the user has to take.
+    pub fn required(advice: impl Into<String>, command: impl Into<String>) -> Self {
+        Self { advice: advice.into(), command: command.into(), required: true }
+    }
+
+    /// A step that the user may take.
+    pub fn optional(advice: impl Into<String>, command: impl Into<String>) -> Self {
+        Self { required: false, ..Self::required(advice, command) }
+    }
+}
+
+impl fmt::Display for NextStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.advice, self.command)
+    }
+}
+
+impl Maintenance {
+    /// See [`next_steps`].
+    pub fn next_steps(&self) -> Vec<NextStep> {
+        let name = self.metadata.name.as_deref().unwrap_or_default();
+        self.status.as_ref().map(|status| next_steps(name, &self.spec, status)).unwrap_or_default()
+    }
+}
+
+/// The commands that apply to the run `name` in this status. The first is the one that helps, and the others are
+/// alternatives. The list is empty if there is nothing to do.
+pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus) -> Vec<NextStep> {
+    let run = Subject { name: quoted(name), node: quoted(&spec.node_name), spec, status };
+    match status.phase.effective() {
+        Phase::Held => run.held(),
+        Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.finished(),
+        _ if status.halted_since.is_some() => vec![NextStep::required("To continue after the halt", "maint unhalt")],
+        Phase::Pending => {
+            run.cause().map(|reason| NextStep::optional("To see what blocks it", explain(reason))).into_iter().collect()
+        }
+        Phase::Returning => run.returning().into_iter().collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn explain(name: impl fmt::Display) -> String {
+    format!("maint explain {name}")
+}
+
+/// A run, with its name and its node's name as shell words.
+struct Subject<'a> {
+    name: String,
+    node: String,
+    spec: &'a MaintenanceSpec,
+    status: &'a MaintenanceStatus,
+}
+
+impl Subject<'_> {
+    /// The gate reason that is the outcome, or else that of the first blocking finding.
+    fn cause(&self) -> Option<Reason> {
+        let blocking = || self.status.findings.iter().find(|finding| finding.blocks())?.reason.parse().ok();
+        self.status.outcome.parse().ok().or_else(blocking)
+    }
+
+    fn was_cordoned(&self) -> bool {
+        self.status.node.as_ref().is_some_and(|node| node.was_unschedulable)
+    }
+
+    fn returning(&self) -> Option<NextStep> {
+        let Self { name, spec, status, .. } = self;
+        if spec.action == Action::External && !spec.command_waits && spec.action_done.is_none() {
+            return Some(NextStep::required("Perform the action, then report it", format!("maint done {name}")));
+        }
+        (status.action_failure.is_some() && spec.action != Action::Kured).then(|| {
+            NextStep::optional("If no reboot is coming, stop waiting for it", format!("maint cancel {name} --accept"))
+        })
+    }
+
+    fn held(&self) -> Vec<NextStep> {
+        let Self { name, node, spec, status } = self;
+        let resume = format!("maint resume {name}");
+        let if_still_held = NextStep::optional("If the run is still held after that", &resume);
+        let mut steps = match status.outcome.parse() {
+            Ok(Outcome::NodeOnHold) => {
+                return vec![NextStep::required("When the node may be used again", format!("maint release {node}"))];
+            }
+            Ok(outcome @ Outcome::NodeNotBack) => vec![
+                NextStep::required(format!("Check the console and power of {node}; see"), explain(outcome)),
+                if_still_held,
+            ],
+            Ok(outcome @ (Outcome::ActionFailed | Outcome::NodeDidNotReboot)) => match spec.action.get() {
+                _ if !status.reboots => vec![NextStep::required("Finish the work manually, then verify it", &resume)],
+                Ok(Action::Pod) => vec![NextStep::required("Fix the reboot command, then retry", &resume)],
+                Ok(Action::Kured) => {
+                    let advice = format!("Fix the reboot command, restart kured's pod on {node}, then retry");
+                    vec![NextStep::required(advice, &resume)]
+                }
+                Ok(Action::External) | Err(_) => {
+                    vec![NextStep::required(format!("Reboot {node} manually; see"), explain(outcome)), if_still_held]
+                }
+            },
+            _ => match self.cause() {
+                Some(reason) => vec![NextStep::required("Fix the cause; see", explain(reason)), if_still_held],
+                None => vec![NextStep::required("To verify the node again", &resume)],
+            },
+        };
+        if status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty()) {
+            steps.push(NextStep::optional("To check all paths again", "maint matrix"));
+        }
+        steps.push(NextStep::optional("To continue without verification", format!("{resume} --accept")));
+        steps.push(NextStep::optional("To uncordon the node and end the run", format!("maint cancel {name} --accept")));
+        steps
+    }
+
+    fn finished(&self) -> Vec<NextStep> {
+        let node = &self.node;
+        let retry = |first: &str| NextStep::required(format!("{first}, then retry"), self.request());
+        let post_check = format!("maint post-check --nodes {node}");
+        let step = match self.status.outcome.parse() {
+            _ if self.status.phase == Phase::Succeeded && self.was_cordoned() => NextStep::required(
+                "The node was cordoned before the run. To use it",
+                format!("kubectl uncordon {node}"),
+            ),
+            Ok(
+                Outcome::Proven
+                | Outcome::RebootedElsewhere
+                | Outcome::Cancelled
+                | Outcome::Superseded
+                | Outcome::WishWithdrawn
+                | Outcome::RecordDeleted,
+            ) => return Vec::new(),
+            Ok(Outcome::AcceptedUnproven) => NextStep::optional("To verify the node", post_check),
+            Ok(Outcome::NodeReplaced) => NextStep::required("Check the cluster", "maint post-check"),
+            Ok(Outcome::NodeOnHold) => {
+                let uncordon = if self.was_cordoned() { String::new() } else { format!(" && kubectl uncordon {node}") };
+                NextStep::optional("When the node may be used again", format!("maint release {node}{uncordon}"))
+            }
+            Ok(Outcome::WindowClosed) => {
+                NextStep::optional("maint retries in the next window. To retry now", self.request())
+            }
+            Ok(Outcome::CordonRemoved) => retry("Find out who changed the cordon"),
+            Ok(Outcome::DrainDeadline) => retry("Fix the pods that did not leave"),
+            Ok(Outcome::EvictionsRefused | Outcome::ActionNotStarted) => {
+                retry("Fix the cause (`maint doctor` checks the setup)")
+            }
+            Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
+                retry(&format!("Fix what `maint check {node}` reports"))
+            }
+            Ok(Outcome::KuredDrainFailed) => retry("Fix the error in kured's log"),
+            Ok(Outcome::ActionFailed | Outcome::NodeDidNotReboot) => retry("Fix the reboot command"),
+            // A run with one of these outcomes is Held.
+            Ok(Outcome::NodeNotBack | Outcome::NotVerified | Outcome::NotSettled) => {
+                NextStep::required("Check the node", post_check)
+            }
+            Err(_) => match self.cause() {
+                Some(reason) => retry(&format!("Follow `{}`", explain(reason))),
+                None if self.status.phase == Phase::Failed => retry("Fix the cause"),
+                None => return Vec::new(),
+            },
+        };
+        vec![step]
+    }
+
+    /// The command that requests the same maintenance again.
+    fn request(&self) -> String {
+        let Self { node, spec, status, .. } = self;
+        let is_default = spec.scope == DEFAULT_SCOPE;
+        let scope = format!(" --scope {}", quoted(&spec.scope));
+        if spec.command_waits || !(status.reboots || is_default) {
+            return format!("maint run {node}{scope} -- COMMAND");
+        }
+        let action = match spec.action.get() {
+            Ok(action @ (Action::Pod | Action::External)) => format!(" --action {action}"),
+            Ok(Action::Kured) | Err(_) => String::new(),
+        };
+        format!("maint reboot {node}{}{action}", if is_default { "" } else { &scope })
+    }
+}
