@@ -5,6 +5,7 @@ mod action;
 mod claim;
 mod cluster;
 mod commands;
+mod connection;
 mod dump;
 mod exit;
 mod explain;
@@ -55,7 +56,10 @@ pub struct Common {
     /// Path to the kubeconfig file
     #[arg(long, global = true, value_name = "PATH", help_heading = "Common options")]
     pub kubeconfig: Option<PathBuf>,
-    /// Namespace that maint runs in (overrides the configuration)
+    /// API server to use in place of the kubeconfig's [default: that one, or another of the cluster if it is down]
+    #[arg(long, global = true, value_name = "HOST:PORT", help_heading = "Common options")]
+    pub server: Option<String>,
+    /// Namespace that maint runs in [default: found in the cluster]
     #[arg(short, long, global = true, value_name = "NAME", help_heading = "Common options")]
     pub namespace: Option<String>,
     /// Probe the matrix with short-lived tokens of this service account in maint's namespace, instead of your own
@@ -80,7 +84,7 @@ pub struct Common {
         conflicts_with = "probe_account"
     )]
     pub probe_token_file: Option<PathBuf>,
-    /// Path to the configuration file; without one, the built-in defaults apply
+    /// Path to a configuration file [default: the settings that the leader publishes]
     #[arg(long, global = true, value_name = "PATH", env = "MAINT_CONFIG", help_heading = "Common options")]
     pub config: Option<PathBuf>,
     /// Output format
@@ -107,6 +111,8 @@ pub struct Common {
     /// List the checks that pass too, and log more to stderr (-v for info, -vv for debug)
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Common options")]
     pub verbose: u8,
+    #[arg(skip)]
+    connection: tokio::sync::OnceCell<connection::Connection>,
 }
 
 /// The values of `--output`.
@@ -248,14 +254,14 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Show(show) => show.run(&cli.common).await,
         Command::History(history) => history.run(&cli.common).await,
         Command::Report(report) => report.run(&cli.common).await,
-        Command::Windows(windows) => windows.run(&cli.common),
+        Command::Windows(windows) => windows.run(&cli.common).await,
         Command::Halt(halt) => halt.run(&cli.common).await,
         Command::Unhalt => halt::unhalt(&cli.common).await,
         Command::Hold(hold) => hold.run(&cli.common).await,
         Command::Release(release) => release.run(&cli.common).await,
         Command::Crds => crds::run(&cli.common),
         Command::Explain(explain) => explain.run(&cli.common),
-        Command::Config(config) => config.run(&cli.common),
+        Command::Config(config) => config.run(&cli.common).await,
         Command::Demo(demo) => demo.run(&cli.common).await,
         Command::Sim(sim) => sim.run(&cli.common).await,
         Command::Completion(completion) => completion.run(),
@@ -283,6 +289,7 @@ impl Common {
         let flags = [
             ("--context", self.context.clone()),
             ("--kubeconfig", path(&self.kubeconfig)),
+            ("--server", self.server.clone()),
             ("--namespace", self.namespace.clone()),
             ("--config", path(&self.config)),
         ];
@@ -298,10 +305,12 @@ impl Common {
             (None, Some(path)) => ProbeIdentity::TokenFile(path.clone()),
             (None, None) => ProbeIdentity::Own,
         };
-        AccessOptions { context: self.context.clone(), kubeconfig: self.kubeconfig.clone(), probe }
+        let (context, kubeconfig) = (self.context.clone(), self.kubeconfig.clone());
+        AccessOptions { context, kubeconfig, server: self.server.clone(), probe }
     }
 
-    /// The effective settings: the file or the defaults, with `--namespace` applied.
+    /// The local settings: the file or the defaults, with `--namespace` applied. A subcommand that reads a cluster or a
+    /// dump uses `Session::settings` or `Input::settings` instead, which find the leader's.
     /// Fails if the file cannot be read or is invalid. The message lists all errors.
     fn settings(&self) -> anyhow::Result<Settings> {
         let mut settings = match &self.config {

@@ -10,10 +10,11 @@ use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Fields, Item, Lease, Node, Observation, Source as _};
+use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
 use maint_core::text::sanitize;
-use maint_engine::client::{Exchange, connect, get_with_retries, install_crypto_provider};
+use maint_engine::client::{Exchange, get_with_retries};
 use maint_engine::controller::{KubeRecords, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
 use maint_engine::observe::{KubeReader, LiveObserver};
@@ -22,7 +23,6 @@ use maint_engine::probe::ProbeServers;
 use maint_engine::request::Requests;
 use maint_engine::runtime::{Clock, Rng};
 
-use super::live::ConnectError;
 use super::{Common, Exit, Failure, terminal};
 
 /// The timeout for reading the leader's Lease.
@@ -112,8 +112,10 @@ impl Permission {
 
 /// A connection to a cluster.
 pub struct Session {
-    /// The local settings. The leader's may differ.
+    /// The settings of [`Session::installation`].
     pub settings: Settings,
+    /// maint's installation, the leader's version and where the settings come from.
+    pub installation: Installation,
     /// The clock.
     pub clock: Clock,
     /// Generates name suffixes.
@@ -130,30 +132,42 @@ impl Session {
     /// Connects to the cluster.
     /// Fails if the configuration is invalid or the cluster is unreachable. The message ends with a hint.
     pub async fn open(common: &Common) -> anyhow::Result<Self> {
-        let settings = common.settings()?;
-        install_crypto_provider();
-        let clock = Clock::real();
-        let options = common.access();
-        let (access, client) = connect(&options, &clock).await.map_err(|cause| ConnectError { cause })?;
-        let servers = ProbeServers::new(&access, &options.probe, client.clone(), clock.clone(), &settings.namespace);
-        Ok(Self::new(settings, clock, Rng::from_os(), servers, client))
+        let connection = common.connection().await?;
+        let (installation, servers) = (connection.installation.clone(), connection.probe_servers());
+        Ok(Self::new(installation, connection.clock.clone(), Rng::from_os(), servers, connection.client.clone()))
+    }
+
+    /// Like [`Session::open`], for a subcommand that writes.
+    /// Also fails if the user named a namespace other than the installation's.
+    pub async fn open_for_writes(common: &Common) -> anyhow::Result<Self> {
+        let session = Self::open(common).await?;
+        match session.installation.wrong_namespace() {
+            None => Ok(session),
+            Some(why) => Err(Failure::usage(format!(
+                "{why}; nothing was changed\n  hint: omit -n, or correct `namespace` in the configuration file"
+            ))
+            .into()),
+        }
     }
 
     /// Creates a session from a connected client.
     pub fn new(
-        settings: Settings,
+        installation: Installation,
         clock: Clock,
         rng: Rng,
         servers: impl Into<ProbeServers>,
         client: kube::Client,
     ) -> Self {
+        let settings = installation.settings.clone();
         let reader = KubeReader::new(client.clone(), clock.clone());
         Self {
             rng,
             requests: Requests::new(client.clone(), clock.clone(), settings.namespace.clone()),
             records: KubeRecords::new(client.clone(), clock.clone()),
-            observer: LiveObserver::new(reader, servers.into(), Arc::new(settings.clone()), clock.clone()),
+            observer: LiveObserver::new(reader, servers.into(), Arc::new(settings.clone()), clock.clone())
+                .with_results(installation.query_results()),
             settings,
+            installation,
             clock,
             client,
         }

@@ -26,6 +26,7 @@ use maint_core::facts::{
     DaemonSet, Facts, FailureKind, Item, Lease, ListSource, Listed, Malformed, Namespaces, Observation, PodSelector,
     Source, SourceSpec,
 };
+use maint_core::installation::Traces;
 use maint_core::jiff::Timestamp;
 use maint_core::{kured, network};
 use serde_json::Value;
@@ -118,6 +119,19 @@ impl Dump {
     /// dump, by the clock that is furthest ahead.
     pub fn newest_lease(&self) -> Option<Timestamp> {
         self.objects.of(SourceId::Leases).iter().filter_map(renew_time).max()
+    }
+
+    /// The objects in any namespace that reveal an installation of maint. Single objects suffice.
+    pub fn traces(&self, at: Timestamp) -> Traces {
+        fn all<S: Source>(objects: &Objects, at: Timestamp) -> Listed<S> {
+            let kind = objects.row_of(&S::SPEC);
+            let of_maint = objects.of(kind.id).iter().filter(|object| {
+                object.metadata("name").is_some_and(|name| name.contains(maint_core::api::names::LEASE))
+            });
+            Observation::Known { value: of_maint.map(|object| item::<S>(&S::SPEC, object)).collect(), at }
+        }
+        let objects = &self.objects;
+        Traces { states: all(objects, at), leases: all(objects, at), deployments: all(objects, at) }
     }
 
     /// Returns the facts that live lists would return for the configured namespaces, observed at `at`.

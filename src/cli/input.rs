@@ -1,19 +1,21 @@
 //! The input of the read-only subcommands: a live cluster or a dump.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use clap::Args;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
+use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
 use maint_engine::observe::custom::queries;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
 use super::live::Live;
-use super::{Common, time};
+use super::{Common, Failure, time};
 use crate::cli::output::{Clock, Origin};
 
 /// Selects a live cluster or a dump.
@@ -29,6 +31,9 @@ pub struct Input {
     /// and single objects are all objects of their kind
     #[arg(long, requires = "from")]
     complete: bool,
+    /// The dump and the installation in it, once they were read.
+    #[arg(skip)]
+    loaded: OnceLock<Box<(Dump, Installation)>>,
 }
 
 /// The gathered facts and their origin.
@@ -55,6 +60,42 @@ impl Input {
         format!(" --from {}{now}{complete}", quoted(&path.display().to_string()))
     }
 
+    /// Finds maint's installation in the cluster or the dump, and reports which settings apply.
+    /// Fails if the cluster is unreachable, the dump or the file is invalid, or the installation is ambiguous.
+    pub async fn installation<'a>(&'a self, common: &'a Common) -> anyhow::Result<&'a Installation> {
+        Ok(match &self.from {
+            None => &common.connection().await?.installation,
+            Some(path) => &self.load(path, common)?.1,
+        })
+    }
+
+    /// The settings of [`Input::installation`].
+    pub async fn settings(&self, common: &Common) -> anyhow::Result<Settings> {
+        Ok(self.installation(common).await?.settings.clone())
+    }
+
+    fn load(&self, path: &Path, common: &Common) -> anyhow::Result<&(Dump, Installation)> {
+        if let Some(loaded) = self.loaded.get() {
+            return Ok(loaded);
+        }
+        let read = |settings: Option<&Settings>| {
+            let custom: Vec<_> = settings.into_iter().flat_map(|settings| &settings.custom).collect();
+            Dump::read(path, self.complete, Limits::default(), &custom)
+        };
+        let choice = common.choice()?;
+        let mut dump = read(choice.file.as_ref().map(|(_, settings)| settings))?;
+        let now = self.now.or(dump.newest_lease()).unwrap_or_default();
+        let installation = Installation::find(&dump.traces(now), &choice, now)
+            .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
+        // The kinds that the leader's expressions read were not known during the first pass.
+        if installation.is_published() && installation.settings.custom.iter().any(|gate| gate.cel.is_some()) {
+            drop(dump);
+            dump = read(Some(&installation.settings))?;
+        }
+        common.announce(&installation)?;
+        Ok(self.loaded.get_or_init(|| Box::new((dump, installation))))
+    }
+
     /// Reads the sources from the cluster or the dump. With a live cluster and a `node`, reads only that node's pods,
     /// and only its row and column of a large matrix.
     /// Fails if the cluster is unreachable or the dump is invalid.
@@ -66,14 +107,14 @@ impl Input {
         node: Option<&str>,
     ) -> anyhow::Result<Gathered> {
         let Some(path) = &self.from else {
-            let live = Live::connect(&common.access(), settings).await?;
+            let live = Live::connect(common, settings).await?;
             let facts =
                 live.facts(&Wanted { sources, target: node.map(str::to_owned), all_paths: node.is_none() }).await;
             let origin = Origin { kind: "live", name: live.source(), clock: Clock::Machine };
             return Ok(Gathered { facts, now: live.now(), origin });
         };
         let custom = maint_core::facts::custom::gates_for(settings, &sources);
-        let dump = Dump::read(path, self.complete, Limits::default(), &custom)?;
+        let (dump, installation) = self.load(path, common)?;
         let (now, clock) = match (self.now, dump.newest_lease()) {
             (Some(now), _) => (now, Clock::Given),
             (None, Some(renewed)) => (renewed, Clock::NewestLease),
@@ -86,6 +127,9 @@ impl Input {
         let origin = Origin { kind: "dump", name: path.display().to_string(), clock };
         let mut facts = dump.facts(settings, now);
         facts.custom = dump.evaluate_custom_gates(queries(&custom, node, &facts.nodes), settings, now).await;
+        if let Some(results) = installation.query_results() {
+            results.apply(&mut facts, settings, now);
+        }
         Ok(Gathered { facts, now, origin })
     }
 }

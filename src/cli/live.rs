@@ -1,15 +1,13 @@
 //! Read access to a live cluster.
 
-use std::sync::Arc;
-
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
-use maint_engine::client::{AccessOptions, ClientError, install_crypto_provider};
+use maint_engine::client::ClientError;
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::{Observe, Wanted};
 use maint_engine::runtime::Clock;
 
-use super::terminal;
+use super::{Common, terminal};
 
 /// A cluster connection and its clock.
 pub struct Live {
@@ -21,12 +19,9 @@ impl Live {
     /// Connects to the cluster. Subcommands do this first, so that an unreachable cluster causes a single error.
     /// Fails if there is no usable kubeconfig, or the server does not respond, fails TLS verification or rejects the
     /// credentials. The message ends with a hint.
-    pub async fn connect(options: &AccessOptions, settings: &Settings) -> anyhow::Result<Self> {
-        install_crypto_provider();
-        let clock = Clock::real();
-        let connected = LiveObserver::connect(options, Arc::new(settings.clone()), clock.clone()).await;
-        let observer = connected.map_err(|cause| ConnectError { cause })?;
-        Ok(Self { observer, clock })
+    pub async fn connect(common: &Common, settings: &Settings) -> anyhow::Result<Self> {
+        let connection = common.connection().await?;
+        Ok(Self { observer: connection.observer(settings), clock: connection.clock.clone() })
     }
 
     /// Reads the wanted sources. A source that cannot be read is `Failed` in the facts.

@@ -150,6 +150,7 @@ pub fn document(text: &str) -> io::Result<()> {
 
 /// Writes a JSON document to stdout. During [`capture`] it takes one line, so that documents can be streamed.
 pub fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
+    let value = &super::connection::with_settings_source(value);
     let streamed = CAPTURED.try_with(|_| ()).is_ok();
     let text = if streamed { serde_json::to_string(value)? } else { serde_json::to_string_pretty(value)? };
     Ok(document(&format!("{text}\n"))?)

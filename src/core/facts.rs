@@ -97,6 +97,9 @@ macro_rules! declare_facts {
             pub kured_alerts: Listed<Alert>,
             /// The results of the custom gates.
             pub custom: custom::CustomResults,
+            /// When the leader ran the queries whose results replace the observer's own, by gate and node. The node is
+            /// empty if the result does not depend on it.
+            pub relayed: std::collections::BTreeMap<(crate::api::GateId, String), jiff::Timestamp>,
         }
 
         impl Facts {

@@ -238,7 +238,21 @@ pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
         .filter(|gate| gate.applies_at(input.moment, input.settings))
         .filter_map(|gate| gate.evaluate(input))
         .chain(custom)
+        .map(|finding| with_relayed_age(input, finding))
         .collect()
+}
+
+/// Adds the age of the leader's result, if the finding rests on one.
+fn with_relayed_age(input: &GateInput<'_>, mut finding: Finding) -> Finding {
+    let mut relayed = input.facts.relayed.iter();
+    if let Some((_, at)) =
+        relayed.find(|((gate, node), _)| *gate == finding.gate && ["", input.target].contains(&&**node))
+    {
+        let what = if matches!(finding.gate, GateId::Custom(_)) { "" } else { "alerts " };
+        let age = crate::text::duration(input.now.duration_since(*at).as_secs().max(0));
+        finding.message.extend([" (", what, "queried by the leader ", &age, " ago)"]);
+    }
+    finding
 }
 
 /// The sources that the enabled gates of a moment need.

@@ -1,5 +1,6 @@
 //! The state that the leader persists in the ConfigMap `maint-state`: known good API servers, the last healthy matrix,
-//! and when cluster-wide findings first appeared. This module is pure and only computes what to write.
+//! when cluster-wide findings first appeared, and what it publishes for the command line. This module is pure and only
+//! computes what to write.
 //!
 //! - Each write contains only the changed keys, so keys unknown to this version are preserved.
 //! - An unreadable key is reported, and replaced only by data verified from live reads. Until then, checks that depend
@@ -10,6 +11,8 @@
 
 mod document;
 mod observed;
+mod published;
+mod queries;
 mod since;
 #[cfg(test)]
 mod tests;
@@ -24,6 +27,8 @@ use crate::facts::Facts;
 
 pub use document::{HealthyMatrix, SinceEntry, parse_api_servers};
 pub use observed::{ObservedGate, ObservedServers, ObservedState};
+pub use published::{Published, VERSION};
+pub use queries::QueryResults;
 pub use since::{FindingTimes, fill_since_from_request};
 
 /// Minimum interval, in seconds, between writes that only update the time of the last healthy matrix.
@@ -66,6 +71,31 @@ pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i6
     matrix(&mut change, observed);
     findings(&mut change, observed, now);
     change.decision
+}
+
+/// Adds the leader's settings and query results to a decision. Results that were obtained under other settings are
+/// dropped.
+pub fn publish(
+    decision: &mut Decision,
+    old: &BTreeMap<String, String>,
+    observed: &ObservedState,
+    settings: &Settings,
+    term: i64,
+) {
+    if decision.superseded {
+        return;
+    }
+    let mut change = Change { old, decision: std::mem::take(decision) };
+    let stored = published::Stored::new(settings, term);
+    let before = old.get(names::STATE_SETTINGS_KEY).and_then(|text| published::Stored::parse(text).ok());
+    let unchanged = before.is_some_and(|before| before.settings == stored.settings);
+    let mut results = if unchanged { QueryResults::read(old) } else { QueryResults::default() };
+    results.update(&observed.queries);
+    change.write(names::STATE_SETTINGS_KEY, stored.to_json());
+    if results != QueryResults::default() || old.contains_key(names::STATE_QUERIES_KEY) {
+        change.write(names::STATE_QUERIES_KEY, document::to_json(&results));
+    }
+    *decision = change.decision;
 }
 
 /// Returns the data of the ConfigMap `maint-state`, if it was read and exists.

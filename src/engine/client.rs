@@ -4,6 +4,7 @@
 //! minutes on a 429 or 503. Reads use [`retry_throttled`] instead.
 
 mod access;
+mod connect;
 mod error;
 mod exchange;
 mod failover;
@@ -13,7 +14,8 @@ mod retry;
 mod stack;
 mod transport;
 
-pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, connect, connect_at};
+pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME};
+pub use connect::{connect, connect_any};
 pub use error::ClientError;
 pub use exchange::{Exchange, get, get_with_retries};
 pub use failover::{EndpointAttempt, Failover, Rotation};

@@ -8,6 +8,7 @@ mod alerts;
 mod api_servers;
 pub mod custom;
 mod expected;
+pub mod installation;
 mod list;
 mod reader;
 
@@ -23,10 +24,11 @@ use maint_core::facts::log_pod::{LogPod, Logs};
 use maint_core::facts::{Facts, KuredPod, ListVisitor, Listed, LiveRead, Observation, Pod, Source, SourceSpec};
 use maint_core::gates::follow_up;
 use maint_core::matrix::{Matrix, Probe};
+use maint_core::state::QueryResults;
 use maint_core::{kured, network};
 use tokio::sync::Semaphore;
 
-use crate::client::{Access, AccessOptions, ClientError, Fetch, HttpFetch, connect, connect_at};
+use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};
 use crate::ports::{Observe, Reader, Servers, Wanted};
 use crate::probe::{ProbeServers, Prober};
 use crate::runtime::Clock;
@@ -53,19 +55,27 @@ pub struct Observer<R, S, F = HttpFetch> {
     clock: Clock,
     prober: Prober,
     fetch: F,
+    /// The leader's results, which replace all requests outside the Kubernetes API.
+    results: Option<QueryResults>,
 }
 
 impl<R: Reader, S: Servers> Observer<R, S> {
     /// Creates an observer. Reuse it, because its prober remembers which paths hung.
     pub fn new(reader: R, servers: S, settings: Arc<Settings>, clock: Clock) -> Self {
         let prober = Prober::with_period(clock.clone(), settings.matrix.period());
-        Self { reader, servers, settings, clock, prober, fetch: HttpFetch::default() }
+        Self { reader, servers, settings, clock, prober, fetch: HttpFetch::default(), results: None }
+    }
+
+    /// Uses the leader's results, if given, in place of requests outside the Kubernetes API.
+    #[must_use]
+    pub fn with_results(self, results: Option<QueryResults>) -> Self {
+        Self { results, ..self }
     }
 
     /// Replaces the client for requests outside the Kubernetes API.
     pub fn with_fetch<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
-        let Self { reader, servers, settings, clock, prober, .. } = self;
-        Observer { reader, servers, settings, clock, prober, fetch }
+        let Self { reader, servers, settings, clock, prober, results, .. } = self;
+        Observer { reader, servers, settings, clock, prober, fetch, results }
     }
 }
 
@@ -152,6 +162,10 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
                 sources.retain(|source| !first.contains(source));
             }
         }
+        if let Some(results) = &self.results {
+            sources.retain(|source| !matches!(source, SourceId::Alerts | SourceId::KuredAlerts));
+            results.apply(&mut facts, &self.settings, self.clock.now());
+        }
         if sources.remove(&SourceId::Alerts) {
             facts.alerts = alerts::read(&self.fetch, &self.clock, self.settings.alerts.endpoint()).await;
         }
@@ -214,33 +228,9 @@ impl LiveObserver {
     /// As for [`connect`].
     pub async fn connect(options: &AccessOptions, settings: Arc<Settings>, clock: Clock) -> Result<Self, ClientError> {
         let (access, client) = connect(options, &clock).await?;
-        Ok(Self::from_client(client, &access, options, settings, clock))
-    }
-
-    /// Like [`Self::connect`], but through the API server at `host:port`.
-    ///
-    /// # Errors
-    /// As for [`connect_at`].
-    pub async fn connect_at(
-        options: &AccessOptions,
-        address: &str,
-        settings: Arc<Settings>,
-        clock: Clock,
-    ) -> Result<Self, ClientError> {
-        let (access, client) = connect_at(options, address, &clock).await?;
-        Ok(Self::from_client(client, &access, options, settings, clock))
-    }
-
-    fn from_client(
-        client: kube::Client,
-        access: &Access,
-        options: &AccessOptions,
-        settings: Arc<Settings>,
-        clock: Clock,
-    ) -> Self {
-        let servers = ProbeServers::new(access, &options.probe, client.clone(), clock.clone(), &settings.namespace);
+        let servers = ProbeServers::new(&access, &options.probe, client.clone(), clock.clone(), &settings.namespace);
         let reader = KubeReader::new(client, clock.clone());
-        Self::new(reader, servers, settings, clock)
+        Ok(Self::new(reader, servers, settings, clock))
     }
 
     /// Describes the context and the server for display.

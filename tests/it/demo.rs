@@ -62,7 +62,7 @@ fn an_unknown_scenario_lists_the_known_ones() {
 /// A watch prints its first sweep, stays silent while nothing changes, and exits with the last sweep's code.
 fn watches_until_ctrl_c(kubeconfig: &str) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
-    command.args(["matrix", "--watch", "--every", "1s", "-o", "json", "--kubeconfig", kubeconfig]);
+    command.env_clear().args(["matrix", "--watch", "--every", "1s", "-o", "json", "--kubeconfig", kubeconfig]);
     let mut watching = Served(command.stdout(Stdio::piped()).spawn().expect("it runs"));
     let mut lines = BufReader::new(watching.0.stdout.take().expect("its output")).lines();
     let line = lines.next().expect("a line").expect("text");
@@ -92,7 +92,10 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
     let args = ["post-check", "--timeout", "0s", "--kubeconfig", &kubeconfig, "--config", &config];
     let run = maint_with(&args, &[("LANG", "C.UTF-8")]);
     assert_eq!(run.code, 0, "{run}");
-    assert!(run.stdout.contains(&format!("live API server {address}, because the server of ")), "{run}");
+    assert!(
+        run.stdout.contains(&format!("(API server {address}, because https://{closed}/ does not respond)")),
+        "{run}"
+    );
 }
 
 /// A child process that is killed on drop.

@@ -9,7 +9,10 @@ use std::process::Command;
 pub struct Run {
     pub code: i32,
     pub stdout: String,
+    /// Without the line that says which settings were used.
     pub stderr: String,
+    /// The rest of that line, or nothing.
+    pub settings: String,
     line: String,
 }
 
@@ -28,10 +31,14 @@ pub fn maint_with(arguments: &[impl AsRef<OsStr>], environment: &[(&str, &str)])
         .output()
         .expect("the binary runs");
     let line = arguments.iter().map(|argument| argument.as_ref().to_string_lossy()).collect::<Vec<_>>().join(" ");
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
+    let (settings, stderr): (String, String) =
+        stderr.split_inclusive('\n').partition(|line| line.starts_with("settings: "));
     Run {
         code: output.status.code().expect("not killed"),
         stdout: String::from_utf8(output.stdout).expect("UTF-8"),
-        stderr: String::from_utf8(output.stderr).expect("UTF-8"),
+        stderr,
+        settings: settings.trim_start_matches("settings: ").trim_end().to_owned(),
         line,
     }
 }
@@ -68,7 +75,7 @@ pub const DUMP: &str = "tests/fixtures/three-node-k3s";
 impl Run {
     /// Replaces a temporary path with `DUMP` to make the output stable.
     pub fn without(mut self, path: &str) -> Self {
-        for text in [&mut self.stdout, &mut self.stderr, &mut self.line] {
+        for text in [&mut self.stdout, &mut self.stderr, &mut self.settings, &mut self.line] {
             *text = text.replace(path, "DUMP");
         }
         self

@@ -21,8 +21,8 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 #[derive(Debug, Args)]
 pub struct Canary {
     /// DNS server to query [default: the first nameserver in /etc/resolv.conf]
-    #[arg(long, value_name = "ADDRESS:PORT")]
-    server: Option<SocketAddr>,
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = socket_address)]
+    server: Option<String>,
     /// Fully qualified name to look up
     #[arg(long, default_value_t = config::Canary::default().name)]
     name: String,
@@ -43,7 +43,7 @@ pub struct Canary {
 impl Canary {
     /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let server = self.server.map_or_else(nameserver, Ok)?;
+        let server = self.server.as_ref().map_or_else(nameserver, |text| Ok(text.parse()?))?;
         let canary =
             canary::Canary::new(server, &self.name, Duration::from_millis(self.query_timeout_ms), Clock::real());
         let result = canary.map_err(|error| Failure::usage(format!("--name: {error}")))?.run(self.queries).await;
@@ -60,6 +60,11 @@ impl Canary {
         }
         Ok(if passed { Exit::Success } else { Exit::Blocked })
     }
+}
+
+/// Validates `--server`. It replaces the common option of that name, so it must have the same type.
+fn socket_address(text: &str) -> Result<String, std::net::AddrParseError> {
+    text.parse::<SocketAddr>().map(|_| text.to_owned())
 }
 
 fn nameserver() -> anyhow::Result<SocketAddr> {

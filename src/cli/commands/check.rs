@@ -34,7 +34,7 @@ pub struct Check {
 impl Check {
     /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
+        let settings = self.input.settings(common).await?;
         let scope = Scope::find(&settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         let sources = sources_of(self.moment, &settings);
         let mut gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;

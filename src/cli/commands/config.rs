@@ -18,13 +18,13 @@ pub enum Config {
         /// File to validate [default: the value of --config]
         file: Option<PathBuf>,
     },
-    /// Print the effective settings as TOML
+    /// Print the effective settings as TOML: those of --config, or else the leader's
     Show,
 }
 
 impl Config {
     /// Runs the subcommand.
-    pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
+    pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         match self {
             Self::Check { file } => {
                 let Some(path) = file.as_ref().or(common.config.as_ref()) else {
@@ -44,7 +44,7 @@ impl Config {
                 }
             }
             Self::Show => {
-                let settings = common.settings()?;
+                let settings = common.installation_if_reachable().await?.settings;
                 match common.output {
                     Output::Text => terminal::stdout(&settings.to_toml()?)?,
                     Output::Json => {

@@ -29,7 +29,7 @@ impl Doctor {
     /// Runs the subcommand.
     /// Fails if the cluster or the dump cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
+        let settings = self.input.settings(common).await?;
         let gathered = self.input.gather(common, &settings, doctor::sources(), None).await?;
         let pods = doctor::configured_pods(&gathered.facts, &settings);
         let mut dry_runs = Vec::new();

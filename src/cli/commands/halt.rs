@@ -47,7 +47,7 @@ impl Halt {
         if self.reason.trim().is_empty() {
             return Err(Failure::usage("--reason must not be empty").into());
         }
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         let since = session.now();
         let until = self.until.map(|until| until.instant(since)).transpose().map_err(Failure::usage)?;
         let before = current_halt(&session).await;
@@ -75,7 +75,7 @@ impl Halt {
 /// Runs `maint unhalt`.
 /// Fails if the API server rejects the write.
 pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
-    let session = Session::open(common).await?;
+    let session = Session::open_for_writes(common).await?;
     let before = current_halt(&session).await;
     write(&session, None).await?;
     let (was, text) = match before {

@@ -44,7 +44,7 @@ impl Hold {
         if self.reason.trim().is_empty() {
             return Err(Failure::usage("--reason must not be empty").into());
         }
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         let until = self.until.map(|until| until.instant(session.now())).transpose().map_err(Failure::usage)?;
         let node = session.node(&self.node).await?;
         let hold = HoldDocument { by, reason: self.reason.clone(), until };
@@ -71,7 +71,7 @@ impl Release {
     /// Runs the subcommand.
     /// Fails if the node does not exist, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         let node = session.node(&self.node).await?;
         write(&session, &self.node, None).await?;
         let name = &self.node;

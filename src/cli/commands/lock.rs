@@ -81,7 +81,7 @@ impl Lock {
 
 impl Show {
     async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
+        let settings = self.input.settings(common).await?;
         let Gathered { facts, now, origin } =
             self.input.gather(common, &settings, BTreeSet::from(SOURCES), None).await?;
         let locations = lock_locations(&facts)?;
@@ -102,7 +102,7 @@ impl Show {
 
 impl Release {
     async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         self.run_in(&session, common).await
     }
 

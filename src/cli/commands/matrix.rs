@@ -60,8 +60,8 @@ impl Matrix {
     /// Runs the subcommand.
     /// Fails if the cluster is unreachable or the node does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
-        let live = Live::connect(&common.access(), &settings).await?;
+        let settings = common.connection().await?.installation.settings.clone();
+        let live = Live::connect(common, &settings).await?;
         let every = match self.every {
             Some(every) => every.unsigned_abs(),
             None => Duration::from_secs(settings.run.sweep_interval_seconds.max(1).unsigned_abs()),

@@ -57,7 +57,7 @@ impl Done {
     /// Fails if the run does not exist or is not waiting for `done`.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         let record = session.record(&self.name).await?;
         let effect = done_effect(&record).map_err(conflict)?;
         let command = OperatorCommand { failed: self.failed, ..session.command(&by, &record) };
@@ -71,7 +71,7 @@ impl Resume {
     /// Runs the subcommand.
     /// Fails if the run does not exist or is not Held.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         self.run_in(&session, common, Interrupts::listen).await
     }
 
@@ -104,7 +104,7 @@ impl Cancel {
     /// Fails if the run does not exist or cannot be cancelled.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
         let record = session.record(&self.name).await?;
         let effect = cancel_effect(&record, self.accept).map_err(conflict)?;
         let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };

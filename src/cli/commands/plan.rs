@@ -50,7 +50,7 @@ impl Plan {
     /// Runs the subcommand.
     /// Fails if the cluster or the dump cannot be read, or the node or scope does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
+        let settings = self.input.settings(common).await?;
         if let Some(scope) = &self.scope {
             Scope::find(&settings, scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         }

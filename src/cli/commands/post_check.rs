@@ -1,6 +1,5 @@
 //! `maint post-check`: waits for the cluster to become healthy after a power-on and reports what is not. Read-only.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,11 +9,11 @@ use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Next, PostCheck as Answer, PostCheckInput, Wait, examine, sources};
 use maint_core::text::{duration, sanitize};
-use maint_engine::client::{ClientError, install_crypto_provider};
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::Wanted;
 use maint_engine::runtime::{Clock, Instant};
 
+use crate::cli::connection::Connection;
 use crate::cli::input::{Input, machine_clock};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::live::{ConnectError, observe_when_ready};
@@ -72,8 +71,8 @@ impl PostCheck {
     /// Runs the subcommand.
     /// Fails if the cluster or the dump cannot be read, or no API server responds in time.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
         if !self.input.is_live() {
+            let settings = self.input.settings(common).await?;
             let gathered = self.input.gather(common, &settings, sources(&settings), None).await?;
             let check_input = self.check_input(&gathered.facts, &settings, true, gathered.now);
             let waited = WaitSummary { settled: true, ..WaitSummary::default() };
@@ -88,25 +87,27 @@ impl PostCheck {
             print(&report, common)?;
             return Ok(report.verdict.into());
         }
-        install_crypto_provider();
         let clock = Clock::real();
-        let settle = self.settle.unwrap_or(Duration::from_secs(settings.run.settle_for_seconds.max(0).unsigned_abs()));
-        // A probe repeats its cached result within its period, so add one period to get a second result.
-        let settle = if settle.is_zero() { settle } else { settle + settings.matrix.period() };
-        let known = settings.control_plane.api_servers.values().cloned().collect();
         let started = clock.instant();
         let mut watch = Watch {
             args: self,
             common,
-            settings: Arc::new(settings),
+            settings: common.settings()?,
             started,
             clock,
-            known,
-            connection: None,
+            known: Vec::new(),
+            observer: None,
             last_progress: None,
             last: None,
         };
-        watch.run(Wait::new(self.timeout, settle), Interrupts::listen()?).await
+        watch.run(Wait::new(self.timeout, Duration::ZERO), Interrupts::listen()?).await
+    }
+
+    /// How long the cluster must stay healthy.
+    fn settle(&self, settings: &Settings) -> Duration {
+        let settle = self.settle.unwrap_or(Duration::from_secs(settings.run.settle_for_seconds.max(0).unsigned_abs()));
+        // A probe repeats its cached result within its period, so add one period to get a second result.
+        if settle.is_zero() { settle } else { settle + settings.matrix.period() }
     }
 
     fn check_input<'a>(
@@ -118,13 +119,6 @@ impl PostCheck {
     ) -> PostCheckInput<'a> {
         PostCheckInput { facts, settings, nodes: &self.nodes, is_dump, now }
     }
-}
-
-/// A working connection to the cluster.
-struct Connection {
-    observer: LiveObserver,
-    /// The API server's own address, or `None` for the kubeconfig's server.
-    address: Option<String>,
 }
 
 /// The result of one poll, or the errors if no API server responded.
@@ -139,12 +133,14 @@ struct Sample {
 struct Watch<'a> {
     args: &'a PostCheck,
     common: &'a Common,
-    settings: Arc<Settings>,
+    /// The local settings, until a connection finds the leader's.
+    settings: Settings,
     clock: Clock,
     started: Instant,
-    /// The known API server addresses, from the settings and from earlier polls.
+    /// The known API server addresses, from earlier connections and polls.
     known: Vec<String>,
-    connection: Option<Connection>,
+    /// Reads through the last working connection.
+    observer: Option<LiveObserver>,
     /// The last progress message and when it was printed.
     last_progress: Option<(String, Duration)>,
     /// The last successful poll and its time.
@@ -159,6 +155,7 @@ impl Watch<'_> {
                 () = interrupts.next() => return self.interrupted(&wait),
                 poll = self.poll() => poll?,
             };
+            wait.settle = self.args.settle(&self.settings);
             let elapsed = self.elapsed();
             let errors = poll.as_ref().err().cloned();
             let next = wait.observe(poll.as_ref().ok().map(|sample| sample.result.verdict), elapsed);
@@ -188,21 +185,26 @@ impl Watch<'_> {
 
     /// Checks the cluster once, through the last working connection or a new one.
     async fn poll(&mut self) -> anyhow::Result<PollResult> {
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => match self.connect().await? {
-                Ok(connection) => connection,
-                Err(reasons) => return Ok(Err(reasons)),
+        let observer = match self.observer.take() {
+            Some(observer) => observer,
+            None => match Box::pin(Connection::open(self.common, &self.known)).await {
+                Ok(connection) => {
+                    self.settings = connection.installation.settings.clone();
+                    self.known.clone_from(&connection.servers);
+                    connection.observer(&self.settings)
+                }
+                Err(error) => match error.downcast_ref::<ConnectError>() {
+                    Some(ConnectError { cause }) if cause.is_transient() => return Ok(Err(vec![cause.to_string()])),
+                    _ => return Err(error),
+                },
             },
         };
-        let sources = sources(&self.settings);
-        let facts =
-            observe_when_ready(&connection.observer, &self.clock, &Wanted { sources, target: None, all_paths: true })
-                .await;
+        let wanted = Wanted { sources: sources(&self.settings), target: None, all_paths: true };
+        let facts = observe_when_ready(&observer, &self.clock, &wanted).await;
+        let name = observer.source();
         if let Some(reason) = Answer::connection_error(&facts) {
             // Drop the connection, so that the next poll tries all addresses.
-            let server = connection.address.unwrap_or_else(|| connection.observer.source());
-            return Ok(Err(vec![format!("{server}: {reason}")]));
+            return Ok(Err(vec![format!("{name}: {reason}")]));
         }
         let addresses = facts.api_servers.known().into_iter().flatten().map(|server| server.address.clone());
         for address in addresses.filter(|address| !address.is_empty()) {
@@ -212,38 +214,8 @@ impl Watch<'_> {
         }
         let now = self.clock.now();
         let result = examine(&self.args.check_input(&facts, &self.settings, false, now));
-        let name = match &connection.address {
-            Some(address) => {
-                format!("API server {address}, because the server of {} does not respond", connection.observer.source())
-            }
-            None => connection.observer.source(),
-        };
-        self.connection = Some(connection);
+        self.observer = Some(observer);
         Ok(Ok(Sample { result, origin: Origin { kind: "live", name, clock: ClockOrigin::Machine }, now }))
-    }
-
-    /// Connects to the kubeconfig's server, or else to the first known API server that responds.
-    async fn connect(&self) -> anyhow::Result<Result<Connection, Vec<String>>> {
-        let options = self.common.access();
-        let mut reasons = Vec::new();
-        let mut failed = |error: ClientError| -> Result<(), ConnectError> {
-            if !error.is_transient() {
-                return Err(ConnectError { cause: error });
-            }
-            reasons.push(error.to_string());
-            Ok(())
-        };
-        match LiveObserver::connect(&options, Arc::clone(&self.settings), self.clock.clone()).await {
-            Ok(observer) => return Ok(Ok(Connection { observer, address: None })),
-            Err(error) => failed(error)?,
-        }
-        for address in &self.known {
-            match LiveObserver::connect_at(&options, address, Arc::clone(&self.settings), self.clock.clone()).await {
-                Ok(observer) => return Ok(Ok(Connection { observer, address: Some(address.clone()) })),
-                Err(error) => failed(error)?,
-            }
-        }
-        Ok(Err(reasons))
     }
 
     /// Prints what maint is waiting for when it changes, and periodically otherwise.

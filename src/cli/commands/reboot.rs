@@ -36,8 +36,8 @@ impl Reboot {
     /// # Errors
     /// See [`RequestArgs`].
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let (spec, scope) = self.build_spec(&common.settings()?)?;
-        let session = Session::open(common).await?;
+        let session = Session::open_for_writes(common).await?;
+        let (spec, scope) = self.build_spec(&session.settings)?;
         self.run_in(&session, common, spec, &scope, Interrupts::listen).await
     }
 

@@ -30,7 +30,8 @@ impl Report {
     /// manual intervention.
     /// Fails if the report does not exist or the reports cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let session = Session::open(common).await?;
+        let session =
+            if self.accept.is_some() { Session::open_for_writes(common).await? } else { Session::open(common).await? };
         let (reports, malformed) = session.reports().await?;
         warn_skipped(&malformed)?;
         let mut report = match self.choose(reports) {

@@ -45,7 +45,7 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
         &StatusInput {
             source: &session.source(),
             settings: &session.settings,
-            configured: common.config.is_some(),
+            configured: session.installation.is_configured(),
             facts: &facts,
             lease: &lease,
             records: &records,

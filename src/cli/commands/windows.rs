@@ -1,4 +1,4 @@
-//! `maint windows`: shows whether unattended runs may start now, and when they next may. Reads only the configuration.
+//! `maint windows`: shows whether unattended runs may start now, and when they next may.
 
 use clap::Args;
 use maint_core::jiff::Timestamp;
@@ -17,8 +17,8 @@ pub struct Windows {
 impl Windows {
     /// Runs the subcommand. Exits with 0 whether or not a window is open.
     /// Fails if the configuration cannot be read.
-    pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.settings()?;
+    pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
+        let settings = common.installation_if_reachable().await?.settings;
         let (now, clock) = self.at.map_or_else(|| (machine_clock(), Clock::Machine), |at| (at, Clock::Given));
         let report = WindowsReport::new(&settings, now, clock);
         match common.output {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use kube::client::Body;
 use maint_core::config::Settings;
+use maint_core::installation::{Choice, Installation};
 use maint_core::jiff::Timestamp;
 use maint_engine::client::{Access, install_crypto_provider};
 use maint_engine::runtime::{Clock, Rng};
@@ -181,7 +182,14 @@ impl Cluster {
         let access =
             Access::from_config(kube::Config::new("http://127.0.0.1:1".parse().expect("a URL"))).expect("an access");
         let client = kube::Client::new(service, "default");
-        Session::new(settings, Clock::simulated(start), Rng::seeded(7), access, client)
+        let choice = Choice { namespace: None, file: Some(("maint.toml".to_owned(), settings)) };
+        Session::new(
+            Installation::unknown(&choice, "not searched"),
+            Clock::simulated(start),
+            Rng::seeded(7),
+            access,
+            client,
+        )
     }
 
     async fn respond(&self, request: http::Request<Body>) -> Result<http::Response<Body>, std::io::Error> {

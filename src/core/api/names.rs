@@ -44,6 +44,10 @@ pub const STATE_TERM_KEY: &str = "term";
 pub const STATE_MATRIX_KEY: &str = "last-green-matrix";
 /// Key in [`STATE_CONFIG_MAP`] for the start times of cluster-wide findings: a list of {gate, reason, object, since}.
 pub const STATE_SINCE_KEY: &str = "since";
+/// Key in [`STATE_CONFIG_MAP`] for the leader's version and effective settings: {version, term, settings}.
+pub const STATE_SETTINGS_KEY: &str = "settings";
+/// Key in [`STATE_CONFIG_MAP`] for the leader's latest results of queries outside the Kubernetes API.
+pub const STATE_QUERIES_KEY: &str = "queries";
 /// `reportingController` of every Event.
 pub const REPORTING_CONTROLLER: &str = "maint.dev/maint";
 /// The service account that probes the matrix, in maint's namespace.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::HealthyMatrix;
 use super::since::{is_cluster_wide, objects};
+use super::{HealthyMatrix, QueryResults};
 use crate::api::{Finding, GateId, Moment, Reason, Status, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Node, Observation};
@@ -20,6 +20,8 @@ pub struct ObservedState {
     pub matrix: Option<HealthyMatrix>,
     /// The findings of each gate.
     pub gates: BTreeMap<GateId, ObservedGate>,
+    /// The results of queries outside the Kubernetes API.
+    pub queries: QueryResults,
 }
 
 /// The observed API servers and their nodes.
@@ -64,6 +66,7 @@ impl ObservedState {
             servers: ObservedServers::of(facts, settings),
             matrix: facts.matrix.known().and_then(healthy_matrix),
             gates,
+            queries: QueryResults::of(facts, settings),
         }
     }
 
@@ -76,6 +79,7 @@ impl ObservedState {
     pub fn merge(&mut self, later: Self) {
         self.servers = later.servers.or(self.servers.take());
         self.matrix = later.matrix.or(self.matrix.take());
+        self.queries.merge(later.queries);
         for (gate, mut seen) in later.gates {
             if let Some(earlier) = self.gates.remove(&gate) {
                 for (key, first) in earlier.open {

@@ -1,18 +1,18 @@
 //! The cluster address and credentials, loaded from a kubeconfig or a pod's service account.
 
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use kube::Config;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig, KubeconfigError};
-use maint_core::matrix::classify::{ProbeResult, one_line};
+use maint_core::matrix::classify::one_line;
 
 use super::proxy::Proxy;
 use super::stack::{self, Connections, PluginToken};
-use super::{ClientError, Exchange, FailureClass, get};
+use super::{ClientError, Failover};
 use crate::ports::Servers;
 use crate::probe::ProbeIdentity;
-use crate::runtime::Clock;
 
 /// Timeout for the TCP and TLS handshakes, in seconds.
 const CONNECT_SECONDS: u64 = 5;
@@ -21,8 +21,6 @@ const CONNECT_SECONDS: u64 = 5;
 const READ_SECONDS: u64 = 50;
 /// Write timeout, in seconds.
 const WRITE_SECONDS: u64 = 15;
-/// Timeout of the first request to a cluster, in seconds.
-const FIRST_REQUEST_SECONDS: u64 = 10;
 /// A name in every API server's certificate (kubeadm, k3s, RKE2). It is used if the certificate lacks the server's
 /// address.
 pub const FALLBACK_SERVER_NAME: &str = "kubernetes.default.svc";
@@ -34,6 +32,8 @@ pub struct AccessOptions {
     pub kubeconfig: Option<PathBuf>,
     /// The kubeconfig context. The default is the current context.
     pub context: Option<String>,
+    /// An API server to use in place of the configured one, as `host:port` or `https://host[:port]`.
+    pub server: Option<String>,
     /// The identity used for matrix probes.
     pub probe: ProbeIdentity,
 }
@@ -46,6 +46,12 @@ pub struct Access {
     name: String,
     proxy: Proxy,
     token: PluginToken,
+    /// Whether the user named the server.
+    overridden: bool,
+    /// The address in use while the configured server is down.
+    fallback: Option<String>,
+    /// Whether every individual server must have a certificate for [`FALLBACK_SERVER_NAME`].
+    only_api_servers: bool,
 }
 
 impl Access {
@@ -75,13 +81,16 @@ impl Access {
                 detail: one_line(&format!("no ~/.kube/config; {error}")),
             })?,
         };
+        if let Some(server) = &options.server {
+            config.cluster_url = server_url(&address_of(server))?;
+        }
         config.proxy_url = proxy.for_server(&config.cluster_url);
         let name = match context {
             Some(context) => format!("context {context}"),
             None if in_pod => "the pod's service account".to_owned(),
             None => "the kubeconfig".to_owned(),
         };
-        Ok(Self { name, proxy, ..Self::from_config(config)? })
+        Ok(Self { name, proxy, overridden: options.server.is_some(), ..Self::from_config(config)? })
     }
 
     /// Applies maint's client settings to an existing configuration.
@@ -105,6 +114,9 @@ impl Access {
             name: "a custom configuration".to_owned(),
             proxy: Proxy::default(),
             token: PluginToken::default(),
+            overridden: false,
+            fallback: None,
+            only_api_servers: false,
         })
     }
 
@@ -115,7 +127,74 @@ impl Access {
 
     /// Describes the cluster for display, such as `context k3s (https://10.0.0.1:6443/)`.
     pub fn source(&self) -> String {
-        format!("{} ({})", self.name, self.server())
+        match &self.fallback {
+            None => format!("{} ({})", self.name, self.server()),
+            Some(address) => {
+                format!("{} (API server {address}, because {} does not respond)", self.name, self.server())
+            }
+        }
+    }
+
+    /// Returns the namespace of the context or the pod.
+    pub fn namespace(&self) -> &str {
+        &self.config.default_namespace
+    }
+
+    /// Returns the address in use while the configured server is down.
+    pub fn fallback(&self) -> Option<&str> {
+        self.fallback.as_deref()
+    }
+
+    /// Returns a digest of the kubeconfig's CA certificates that is usable as a file name, if there are any.
+    pub fn authority_digest(&self) -> Option<String> {
+        use base64::Engine as _;
+        let digest = ring::digest::digest(&ring::digest::SHA256, &self.config.root_cert.as_ref()?.concat());
+        Some(base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(digest))
+    }
+
+    /// Makes the clients of individual servers verify [`FALLBACK_SERVER_NAME`] instead of the address. A kubelet or a
+    /// public host may have a trusted certificate for its address, but only an API server has one for that name.
+    #[must_use]
+    pub fn only_api_servers(self) -> Self {
+        Self { only_api_servers: true, ..self }
+    }
+
+    /// Returns a client that starts with `current` and moves on to the API servers at `others` when a request gets no
+    /// response. Without a CA in the kubeconfig, they could not be verified.
+    pub fn with_failover(&self, current: kube::Client, others: &[String]) -> kube::Client {
+        let in_use = self.fallback.as_ref().map_or_else(|| self.server(), |address| format!("https://{address}/"));
+        let others = others.iter().filter(|address| in_use != format!("https://{address}/"));
+        let others: Vec<kube::Client> = others.map(|address| self.lazy_client(address)).collect();
+        if others.is_empty() || self.config.root_cert.is_none() {
+            return current;
+        }
+        Failover::client(std::iter::once(current).chain(others).collect())
+    }
+
+    /// A client that is built on first use, because building may run an exec plugin.
+    fn lazy_client(&self, address: &str) -> kube::Client {
+        let (access, address, built) = (self.clone(), address.to_owned(), Arc::new(OnceLock::new()));
+        let service = tower::service_fn(move |request: http::Request<kube::client::Body>| {
+            let build = || Servers::client(&access, &address, Some(FALLBACK_SERVER_NAME)).map_err(|e| e.to_string());
+            let client: Result<kube::Client, String> = built.get_or_init(build).clone();
+            async move { Ok::<_, tower::BoxError>(client?.send(request).await?) }
+        });
+        kube::Client::new(service, "default")
+    }
+
+    pub(super) const fn is_overridden(&self) -> bool {
+        self.overridden
+    }
+
+    pub(super) fn using_fallback(self, address: &str) -> Self {
+        Self { fallback: Some(address.to_owned()), ..self }
+    }
+
+    /// Returns a copy that verifies this name, unless the kubeconfig sets one.
+    pub(super) fn with_server_name(&self, name: &str) -> Self {
+        let mut other = self.clone();
+        other.config.tls_server_name.get_or_insert_with(|| name.to_owned());
+        other
     }
 
     /// Returns a copy without credentials.
@@ -157,10 +236,19 @@ impl Servers for Access {
         config.proxy_url = config.proxy_url.and(self.proxy.for_server(&config.cluster_url));
         // A server name in the kubeconfig takes precedence over the fallback.
         if config.tls_server_name.is_none() {
-            config.tls_server_name = tls_server_name.map(str::to_owned);
+            let required = self.only_api_servers.then_some(FALLBACK_SERVER_NAME);
+            config.tls_server_name = required.or(tls_server_name).map(str::to_owned);
         }
         map_build_error(stack::build(&config, &self.token, Connections::Unpooled), &config)
     }
+}
+
+/// Converts `https://host[:port]` to `host:port`, and leaves other text unchanged.
+fn address_of(server: &str) -> String {
+    let Some(rest) = server.strip_prefix("https://") else { return server.to_owned() };
+    let rest = rest.trim_end_matches('/');
+    let has_port = rest.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
+    if has_port { rest.to_owned() } else { format!("{rest}:443") }
 }
 
 /// Converts `host:port` to `https://host:port` and rejects any other form.
@@ -228,66 +316,6 @@ async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Resul
         KubeconfigError::CurrentContextNotSet => ClientError::NoContext { known },
         error => bad_kubeconfig(error),
     })
-}
-
-/// Loads the settings, builds the general client and sends one cheap request. An unreachable cluster then causes one
-/// clear error instead of many unknown findings.
-///
-/// # Errors
-/// As for [`Access::load`], and if the server does not respond, cannot be verified, or rejects the credentials.
-pub async fn connect(options: &AccessOptions, clock: &Clock) -> Result<(Access, kube::Client), ClientError> {
-    let access = Access::load(options).await?;
-    let client = access.client()?;
-    check_connection(&access.server(), &client, clock).await?;
-    Ok((access, client))
-}
-
-/// Like [`connect`], but for one API server at `host:port`, for use when the configured server does not respond. Each
-/// request opens a new connection. The certificate must contain the address or [`FALLBACK_SERVER_NAME`].
-///
-/// # Errors
-/// As for [`connect`], and if the address is invalid.
-pub async fn connect_at(
-    options: &AccessOptions,
-    address: &str,
-    clock: &Clock,
-) -> Result<(Access, kube::Client), ClientError> {
-    let access = Access::load(options).await?;
-    let client = Servers::client(&access, address, None)?;
-    match check_connection(address, &client, clock).await {
-        Ok(()) => Ok((access, client)),
-        Err(ClientError::Tls { .. }) => {
-            let named = Servers::client(&access, address, Some(FALLBACK_SERVER_NAME))?;
-            check_connection(address, &named, clock).await?;
-            Ok((access, named))
-        }
-        Err(error) => Err(error),
-    }
-}
-
-async fn check_connection(server: &str, client: &kube::Client, clock: &Clock) -> Result<(), ClientError> {
-    let limit = Duration::from_secs(FIRST_REQUEST_SECONDS);
-    let server = server.to_owned();
-    match get(client, clock, "/version", &[], limit, 4_096).await {
-        Exchange::Failed(failure) if failure.class == FailureClass::Credentials => {
-            Err(ClientError::Credentials { detail: failure.detail })
-        }
-        exchange => match exchange.into_answer() {
-            // Only a 401 means that no request will work. A hardened cluster may forbid /version and allow the rest.
-            ProbeResult::Response(response) if response.status == 401 => {
-                Err(ClientError::Forbidden { server, detail: format!("HTTP 401: {}", one_line(&response.body)) })
-            }
-            ProbeResult::Response(_) => Ok(()),
-            ProbeResult::TimedOut { seconds } => {
-                let detail = format!("no response within {}", maint_core::text::duration(seconds));
-                Err(ClientError::Unreachable { server, detail })
-            }
-            ProbeResult::NoConnection { detail } | ProbeResult::NotSent { detail } => {
-                Err(ClientError::Unreachable { server, detail })
-            }
-            ProbeResult::Tls { detail } => Err(ClientError::Tls { server, detail }),
-        },
-    }
 }
 
 #[cfg(test)]

@@ -128,10 +128,12 @@ impl ClientError {
                     .to_owned()
             }
             Self::Credentials { .. } => "test the same credentials with kubectl auth whoami".to_owned(),
-            Self::BadAddress { .. } => "use host:port in [control_plane] api_servers".to_owned(),
+            Self::BadAddress { .. } => "use host:port in --server and [control_plane] api_servers".to_owned(),
             Self::Build { .. } => "check proxy-url, the certificates and the keys in the kubeconfig".to_owned(),
             Self::Unreachable { .. } => {
-                "check that the server is running and reachable: kubectl get --raw /version".to_owned()
+                "check that the server is running and reachable: kubectl get --raw /version; to use another API \
+                 server, pass --server HOST:PORT"
+                    .to_owned()
             }
             Self::Tls { .. } => {
                 "the certificate must be signed by the cluster's CA and contain the address; to verify another \

@@ -12,7 +12,7 @@ use maint_core::api::{SourceId, names};
 use maint_core::config::Settings;
 use maint_core::facts::{ConfigMap, Facts, Item, Observation};
 use maint_core::report::events;
-use maint_core::state::{self, Decision, ObservedState, UnreadableKey};
+use maint_core::state::{self, Decision, ObservedState, QueryResults, UnreadableKey};
 use tokio::sync::Notify;
 
 use super::{Ports, Records, Sinks};
@@ -125,9 +125,10 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
         }
     }
 
-    /// Observes the API servers independently of any run.
+    /// Observes the API servers, and runs the queries outside the Kubernetes API, independently of any run.
     async fn refresh(&self) {
-        let sources = BTreeSet::from([SourceId::Nodes, SourceId::EndpointSlices, SourceId::ApiServers]);
+        let mut sources = QueryResults::sources(&self.settings);
+        sources.extend([SourceId::Nodes, SourceId::EndpointSlices, SourceId::ApiServers]);
         let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: false }).await;
         self.sinks.pending_state.add(ObservedState::of(&facts, None, &self.settings, self.clock.now()));
     }
@@ -177,7 +178,10 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
     }
 
     fn decide(&self, data: &BTreeMap<String, String>, observed: &ObservedState) -> Decision {
-        state::decide(data, observed, self.guard.term().0, self.clock.now())
+        let term = self.guard.term().0;
+        let mut decision = state::decide(data, observed, term, self.clock.now());
+        state::publish(&mut decision, data, observed, &self.settings, term);
+        decision
     }
 
     fn report(&self, problem: &UnreadableKey, uid: &str) {

@@ -58,6 +58,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
     async fn run_query(&self, gate_query: CustomCheck, limit: Duration) -> Observation<CustomResult> {
         let at = self.clock.now();
         let answer = match gate_query {
+            CustomCheck::Http(_) | CustomCheck::PromQl(_) if self.results.is_some() => return Observation::NotAsked,
             CustomCheck::Http(probe) => {
                 self.get(&probe.url, limit).await.map(|(status, body)| probe.evaluate(status, &body))
             }

@@ -58,7 +58,8 @@ impl Listeners {
             .map(std::net::TcpListener::local_addr)
             .collect::<io::Result<_>>()
             .map_err(ListenerError::Listen)?;
-        let names = addresses.iter().map(|address| address.ip().to_string()).collect();
+        let ips = addresses.iter().map(|address| address.ip().to_string());
+        let names = ips.chain([maint_engine::client::FALLBACK_SERVER_NAME.to_owned()]).collect();
         let (acceptor, authority) = tls_acceptor(names)?;
         Ok(Self { sockets: listeners, addresses, acceptor, authority })
     }

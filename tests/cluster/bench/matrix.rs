@@ -34,6 +34,7 @@ pub async fn thousand_nodes(cluster: Arc<Cluster>) -> Result<()> {
 
 fn maint(cluster: &Cluster, arguments: &[&str]) -> Result<Command> {
     let mut command = Command::new(cluster.maint_binary());
+    command.env_clear();
     command.env("KUBECONFIG", cluster.kubeconfig_path()).args(arguments).args(["-o", "json"]).stdout(Stdio::piped());
     Ok(command)
 }

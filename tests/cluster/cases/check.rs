@@ -53,7 +53,11 @@ pub async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> 
     Ok(Run {
         exit: output.status.code().with_context(|| format!("{output:?}"))?,
         stdout: String::from_utf8(output.stdout)?,
-        stderr: String::from_utf8(output.stderr)?,
+        // Every subcommand says which settings it uses.
+        stderr: String::from_utf8(output.stderr)?
+            .split_inclusive('\n')
+            .filter(|line| !line.starts_with("settings: "))
+            .collect(),
     })
 }
 

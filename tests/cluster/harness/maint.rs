@@ -280,6 +280,8 @@ impl Maint {
     /// Like `command`, with the given kubeconfig.
     pub fn command_as(&self, kubeconfig: &Path, server: usize, args: &[&str]) -> Result<Command> {
         let mut command = Command::new(self.cluster.maint_binary());
+        // Without these, maint has no cache directory.
+        command.env_remove("HOME").env_remove("XDG_CACHE_HOME");
         command.arg("--kubeconfig").arg(kubeconfig).arg("--context").arg(format!("server-{server}"));
         command.arg("--config").arg(&self.config).args(args).stdin(Stdio::null());
         Ok(command)

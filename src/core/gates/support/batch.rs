@@ -84,7 +84,7 @@ impl<'a> BatchEvaluation<'a> {
             };
             let Some(findings) = findings else { continue };
             for (result, finding) in results.iter_mut().zip(findings) {
-                result.push(gate.apply_policy(self.settings, finding));
+                result.push(crate::gates::with_relayed_age(&no_target, gate.apply_policy(self.settings, finding)));
             }
             evaluated.push(gate.id);
         }

@@ -6,7 +6,10 @@ use maint_core::matrix::Readiness;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
+use crate::client::connect::check;
+use crate::client::{Exchange, connect, connect_any, get};
 use crate::observe::{ExpectedServer, Origin, check_servers};
+use crate::runtime::Clock;
 use crate::testing::{TlsListener, client, install_crypto, refused, reply, status};
 
 const KUBECONFIG: &str = r#"
@@ -89,7 +92,7 @@ async fn unusable_kubeconfigs_report_cause_and_remedy() {
 async fn first_request_distinguishes_unreachable_from_restricted() {
     let clock = Clock::real();
     let check = async |reply: fn() -> crate::testing::Reply| {
-        check_connection("https://x", &client(move |_| reply()), &clock).await.err().map(|error| error.category())
+        check("https://x", &client(move |_| reply()), &clock).await.err().map(|error| error.category())
     };
     assert_eq!(check(|| reply(200, &[], "{}")).await, None);
     assert_eq!(check(|| status(403, "Forbidden", "no")).await, None, "the rest may be allowed");
@@ -210,22 +213,37 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
         (AccessOptions { kubeconfig: Some(file.path().to_owned()), ..AccessOptions::default() }, file)
     };
     let clock = Clock::real();
-    for name in ["127.0.0.1", "kubernetes.default.svc"] {
+    // Only an API server has a certificate for the second name, so only it may be used without the user naming it.
+    for (name, is_api_server) in [("127.0.0.1", false), ("kubernetes.default.svc", true)] {
         let (root, address) = tls_server(&[name]).await;
         let (options, _file) = options(&root);
         let gone = connect(&options, &clock).await.err().expect("nothing listens there");
         assert!(matches!(gone, ClientError::Unreachable { .. }) && gone.is_transient(), "{gone}");
-        let (access, _) =
-            connect_at(&options, &address, &clock).await.unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_eq!(access.server(), "https://127.0.0.1:1/", "the configured server is unchanged");
+        let access = Access::load(&options).await.expect("an access");
+        let others = ["127.0.0.1:2".to_owned(), "not an address".to_owned(), address.clone()];
+        let found = connect_any(access.clone(), &others, &clock).await.ok();
+        assert_eq!(found.as_ref().and_then(|(access, _)| access.fallback()), is_api_server.then_some(&*address));
+        let strict = Servers::client(&access.only_api_servers(), &address, None).expect("a client");
+        let exchange = get(&strict, &clock, "/version", &[], Duration::from_secs(5), 100).await;
+        assert_eq!(matches!(exchange, Exchange::Complete { .. }), is_api_server, "{name}: {exchange:?}");
+        for server in [address.clone(), format!("https://{address}/")] {
+            let named = AccessOptions { server: Some(server), ..options.clone() };
+            let (access, _) = connect(&named, &clock).await.unwrap_or_else(|error| panic!("{name}: {error}"));
+            assert_eq!(access.server(), format!("https://{address}/"));
+        }
     }
-    let (_, address) = tls_server(&["127.0.0.1"]).await;
-    let (foreign, _) = tls_server(&["127.0.0.1"]).await;
+    let (_, address) = tls_server(&["kubernetes.default.svc"]).await;
+    let (foreign, _) = tls_server(&["kubernetes.default.svc"]).await;
     let (options, _file) = options(&foreign);
-    let refused = connect_at(&options, &address, &clock).await.err().expect("a foreign certificate");
+    let access = Access::load(&options).await.expect("an access");
+    assert!(connect_any(access, std::slice::from_ref(&address), &clock).await.is_err(), "a foreign certificate");
+    let named = |server: &str| AccessOptions { server: Some(server.to_owned()), ..options.clone() };
+    let refused = connect(&named(&address), &clock).await.err().expect("a foreign certificate");
     assert!(matches!(refused, ClientError::Tls { .. }), "{refused}");
-    let odd = connect_at(&options, "not an address", &clock).await.err().expect("no address");
-    assert!(!odd.is_transient(), "waiting does not help: {odd}");
+    for odd in ["not an address", "http://127.0.0.1:1", "127.0.0.1"] {
+        let error = connect(&named(odd), &clock).await.err().expect("no address");
+        assert!(matches!(error, ClientError::BadAddress { .. }), "{odd}: {error}");
+    }
 }
 
 /// Starts an HTTP or SOCKS5 proxy that connects every client to `upstream`. Returns its URL.
@@ -271,7 +289,7 @@ async fn all_clients_use_the_proxy_and_share_one_run_of_the_plugin() {
         access.config.root_cert = Some(vec![root]);
         // Nothing listens on port 1, so only the proxy can connect these clients.
         for client in [access.client(), Servers::client(&access, "127.0.0.1:1", None)] {
-            check_connection(scheme, &client.expect("built"), &Clock::real()).await.expect(scheme);
+            check(scheme, &client.expect("built"), &Clock::real()).await.expect(scheme);
         }
         assert_eq!(std::fs::read_to_string(runs.path()).expect("readable"), "run\n", "{scheme}");
     }

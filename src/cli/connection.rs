@@ -1,0 +1,178 @@
+//! Connects to the cluster through any API server that responds, finds maint's installation, and reports which
+//! settings the subcommand uses.
+
+mod cache;
+
+use std::sync::{Arc, OnceLock};
+
+use maint_core::api::names;
+use maint_core::config::Settings;
+use maint_core::installation::{Choice, Installation, SettingsSource};
+use maint_core::state::parse_api_servers;
+use maint_core::text::sanitize;
+use maint_engine::client::{Access, ClientError, connect_any, install_crypto_provider};
+use maint_engine::observe::installation::{api_server_ips, traces};
+use maint_engine::observe::{KubeReader, LiveObserver};
+use maint_engine::probe::{ProbeIdentity, ProbeServers};
+use maint_engine::runtime::Clock;
+use serde::Serialize;
+
+use super::live::ConnectError;
+use super::{Common, Failure, Output, config, terminal};
+use cache::{Cache, Remembered};
+
+/// The settings that this process uses. It is global, so that no JSON document can omit them.
+static SETTINGS_SOURCE: OnceLock<SettingsSource> = OnceLock::new();
+
+/// Adds the field `settingsSource` to a JSON document, if the subcommand uses settings.
+pub fn with_settings_source(document: impl Serialize) -> impl Serialize {
+    #[derive(Serialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Extended<T> {
+        #[serde(flatten)]
+        document: T,
+        settings_source: &'static SettingsSource,
+    }
+    #[derive(Serialize)]
+    #[serde(untagged)]
+    enum Document<T> {
+        Plain(T),
+        Extended(Extended<T>),
+    }
+    match SETTINGS_SOURCE.get() {
+        None => Document::Plain(document),
+        Some(settings_source) => Document::Extended(Extended { document, settings_source }),
+    }
+}
+
+/// A connection to a cluster, and maint's installation in it.
+pub struct Connection {
+    /// The installation and its settings.
+    pub installation: Installation,
+    /// The general client. After a request fails, the next one goes to another API server; none is repeated.
+    pub client: kube::Client,
+    /// The clock.
+    pub clock: Clock,
+    /// The addresses of the cluster's API servers.
+    pub servers: Vec<String>,
+    access: Access,
+    probe: ProbeIdentity,
+}
+
+impl std::fmt::Debug for Connection {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connection").field("source", &self.access.source()).finish_non_exhaustive()
+    }
+}
+
+impl Connection {
+    /// Connects to `--server`. Without it, connects to the kubeconfig's server, or else to one that is in `known`, in
+    /// the configuration file or in the cache.
+    /// Fails with a [`ConnectError`] if no server responds, and if the file is invalid or the installation ambiguous.
+    pub async fn open(common: &Common, known: &[String]) -> anyhow::Result<Self> {
+        let choice = common.choice()?;
+        install_crypto_provider();
+        let (clock, options) = (Clock::real(), common.access());
+        let access = Access::load(&options).await.map_err(ConnectError::from)?;
+        let cache = Cache::of(&access);
+        let remembered = cache.as_ref().and_then(Cache::read).unwrap_or_default();
+        let configured = choice.file.iter().flat_map(|(_, settings)| settings.control_plane.api_servers.values());
+        let earlier = cache::distinct(configured.chain(known).chain(&remembered.servers).cloned());
+        let others = if options.server.is_some() { &[][..] } else { earlier.as_slice() };
+        let (access, client) = connect_any(access, others, &clock).await.map_err(ConnectError::from)?;
+        if let (Some(address), Output::Text) = (access.fallback(), common.output) {
+            terminal::stderr(&format!("warning: {} does not respond; using API server {address}\n", access.server()))?;
+        }
+
+        let reader = KubeReader::new(client.clone(), clock.clone());
+        let default = Settings::default().namespace;
+        let named = choice.named_namespace().or(remembered.namespace.as_deref());
+        let likely = [named.unwrap_or(&default), access.namespace(), &default];
+        let (traces, ips) = tokio::join!(traces(&reader, &clock, &likely), api_server_ips(&reader, &clock));
+        let installation = Installation::find(&traces, &choice, clock.now())
+            .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
+
+        let servers = cache::distinct(addresses(&installation, &ips).into_iter().chain(earlier));
+        if let Some(cache) = &cache {
+            let found = installation.published.is_some().then(|| installation.settings.namespace.clone());
+            let namespace = found.or_else(|| remembered.namespace.clone());
+            cache.write(&remembered, Remembered { servers: servers.clone(), namespace, ..Remembered::default() });
+        }
+        let client = if options.server.is_some() { client } else { access.with_failover(client, &servers) };
+        // The cluster's settings must not be able to send the user's credentials to anything but an API server.
+        let access = if installation.is_published() { access.only_api_servers() } else { access };
+        common.announce(&installation)?;
+        Ok(Self { installation, client, clock, servers, access, probe: options.probe })
+    }
+
+    /// Builds the clients that probe each API server.
+    pub fn probe_servers(&self) -> ProbeServers {
+        let namespace = &self.installation.settings.namespace;
+        ProbeServers::new(&self.access, &self.probe, self.client.clone(), self.clock.clone(), namespace)
+    }
+
+    /// Builds an observer. With published settings, it sends no request outside the Kubernetes API.
+    pub fn observer(&self, settings: &Settings) -> LiveObserver {
+        let reader = KubeReader::new(self.client.clone(), self.clock.clone());
+        LiveObserver::new(reader, self.probe_servers(), Arc::new(settings.clone()), self.clock.clone())
+            .with_results(self.installation.query_results())
+    }
+}
+
+/// The API servers from the settings, from the leader's state and at these IP addresses.
+fn addresses(installation: &Installation, ips: &[String]) -> Vec<String> {
+    let plane = &installation.settings.control_plane;
+    let stored = installation.state.get(names::STATE_API_SERVERS_KEY).and_then(|text| parse_api_servers(text).ok());
+    let port = plane.api_server_port;
+    let running = ips.iter().map(|ip| if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") });
+    plane.api_servers.values().cloned().chain(stored.unwrap_or_default().into_values()).chain(running).collect()
+}
+
+impl From<ClientError> for ConnectError {
+    fn from(cause: ClientError) -> Self {
+        Self { cause }
+    }
+}
+
+impl Common {
+    /// The connection of this process. The first call opens it.
+    pub async fn connection(&self) -> anyhow::Result<&Connection> {
+        self.connection.get_or_try_init(|| Box::pin(Connection::open(self, &[]))).await
+    }
+
+    /// The installation, for a subcommand that also works without a cluster. It contacts the cluster only if there is
+    /// no configuration file, and uses the defaults if the cluster is unreachable.
+    pub async fn installation_if_reachable(&self) -> anyhow::Result<Installation> {
+        let why = match &self.config {
+            Some(_) => "the cluster was not contacted",
+            None => match self.connection().await {
+                Ok(connection) => return Ok(connection.installation.clone()),
+                Err(error) => match error.downcast::<ConnectError>()?.cause {
+                    ClientError::NoKubeconfig { .. } => "there is no kubeconfig",
+                    _ => "cannot connect (see `maint status`)",
+                },
+            },
+        };
+        let installation = Installation::unknown(&self.choice()?, why);
+        self.announce(&installation)?;
+        Ok(installation)
+    }
+
+    /// Reads `--namespace` and `--config`.
+    /// Fails if the file cannot be read or is invalid. The message lists all errors.
+    pub fn choice(&self) -> anyhow::Result<Choice> {
+        let file = match &self.config {
+            Some(path) => Some((path.display().to_string(), config::read(path, self)?)),
+            None => None,
+        };
+        Ok(Choice { namespace: self.namespace.clone(), file })
+    }
+
+    /// Reports once which settings this process uses: on stderr for text, and in each document for JSON.
+    pub fn announce(&self, installation: &Installation) -> std::io::Result<()> {
+        if SETTINGS_SOURCE.set(installation.source.clone()).is_ok() && self.output == Output::Text {
+            terminal::stderr(&format!("settings: {}\n", sanitize(&installation.source.message)))?;
+        }
+        Ok(())
+    }
+}

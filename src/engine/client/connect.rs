@@ -1,0 +1,89 @@
+//! The first request to a cluster. An unreachable cluster then causes one clear error instead of many unknown findings.
+
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+use maint_core::matrix::classify::{ProbeResult, one_line};
+
+use super::{Access, AccessOptions, ClientError, Exchange, FALLBACK_SERVER_NAME, FailureClass, get};
+use crate::ports::Servers;
+use crate::runtime::Clock;
+
+/// Timeout of the first request.
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// Loads the settings, builds the general client and sends one cheap request.
+///
+/// # Errors
+/// As for [`Access::load`], and if the server does not respond, cannot be verified, or rejects the credentials.
+pub async fn connect(options: &AccessOptions, clock: &Clock) -> Result<(Access, kube::Client), ClientError> {
+    connect_any(Access::load(options).await?, &[], clock).await
+}
+
+/// Connects to the configured server. If it is down or not ready, connects to the first of `others` (`host:port`) that
+/// responds with a certificate for [`FALLBACK_SERVER_NAME`].
+///
+/// # Errors
+/// The configured server's error, if no other server can be used.
+pub async fn connect_any(
+    mut access: Access,
+    others: &[String],
+    clock: &Clock,
+) -> Result<(Access, kube::Client), ClientError> {
+    let mut client = access.client()?;
+    let mut status = check(&access.server(), &client, clock).await;
+    // The certificate may lack the address that the user named.
+    if matches!(status, Err(ClientError::Tls { .. })) && access.is_overridden() {
+        let named = access.with_server_name(FALLBACK_SERVER_NAME);
+        let second = named.client()?;
+        if let Ok(code) = check(&named.server(), &second, clock).await {
+            (access, client, status) = (named, second, Ok(code));
+        }
+    }
+    // k3s responds with 503 while it starts.
+    let is_down = matches!(status, Ok(500..) | Err(ClientError::Unreachable { .. }));
+    if is_down && !others.is_empty() {
+        let attempts = others.iter().map(|address| Box::pin(connect_other(&access, address, clock)));
+        let found = select_ok(attempts).await.ok().map(|(found, _)| found);
+        if let Some((address, client)) = found {
+            return Ok((access.using_fallback(address), client));
+        }
+    }
+    status.map(|_| (access, client))
+}
+
+async fn connect_other<'a>(access: &Access, address: &'a str, clock: &Clock) -> Result<(&'a str, kube::Client), ()> {
+    let client = Servers::client(access, address, Some(FALLBACK_SERVER_NAME)).map_err(drop)?;
+    match check(address, &client, clock).await {
+        Ok(..500) => Ok((address, client)),
+        other => {
+            tracing::info!(address, result = ?other, "cannot use this API server");
+            Err(())
+        }
+    }
+}
+
+/// Returns the status code of `/version`.
+pub(super) async fn check(server: &str, client: &kube::Client, clock: &Clock) -> Result<u16, ClientError> {
+    let server = server.to_owned();
+    match get(client, clock, "/version", &[], LIMIT, 4_096).await {
+        Exchange::Failed(failure) if failure.class == FailureClass::Credentials => {
+            Err(ClientError::Credentials { detail: failure.detail })
+        }
+        exchange => match exchange.into_answer() {
+            // Only a 401 means that no request will work. A hardened cluster may forbid /version and allow the rest.
+            ProbeResult::Response(response) if response.status == 401 => {
+                Err(ClientError::Forbidden { server, detail: format!("HTTP 401: {}", one_line(&response.body)) })
+            }
+            ProbeResult::Response(response) => Ok(response.status),
+            ProbeResult::TimedOut { seconds } => {
+                let detail = format!("no response within {}", maint_core::text::duration(seconds));
+                Err(ClientError::Unreachable { server, detail })
+            }
+            ProbeResult::NoConnection { detail } | ProbeResult::NotSent { detail } => {
+                Err(ClientError::Unreachable { server, detail })
+            }
+            ProbeResult::Tls { detail } => Err(ClientError::Tls { server, detail }),
+        },
+    }
+}
