@@ -210,6 +210,12 @@ enum Command {
     Completion(commands::completion::Completion),
     /// Print the version
     Version,
+    /// Act on the node, as the sentinel and action pods do
+    #[command(subcommand, hide = true)]
+    OnNode(commands::on_node::OnNode),
+    /// End all runs, as the chart does before it is uninstalled
+    #[command(hide = true)]
+    PreDelete(commands::pre_delete::PreDelete),
 }
 
 /// Parses this process's arguments and runs the subcommand.
@@ -266,6 +272,8 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Sim(sim) => sim.run(&cli.common).await,
         Command::Completion(completion) => completion.run(),
         Command::Version => commands::version::run(&cli.common),
+        Command::OnNode(on_node) => on_node.run(),
+        Command::PreDelete(hook) => Box::pin(hook.run(&cli.common)).await,
     }
 }
 

@@ -11,7 +11,7 @@ use super::request::is_kured_request;
 use super::{Exit, Failure, terminal};
 
 /// The alternatives that every refusal lists.
-const ALTERNATIVES: &str = "use --action pod if the leader has [action.pod] enabled = true and an image; use --action external to \
+const ALTERNATIVES: &str = "use --action pod if the leader has [action.pod] enabled = true; use --action external to \
      reboot the node yourself and then run `maint done`; or use `maint run NODE --scope reboot -- COMMAND`";
 
 /// Chooses the action for a reboot. `pending` holds the node's Maintenances that the new one will replace.
@@ -50,7 +50,7 @@ pub async fn choose_action(
     }
     let already_requested = node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS)
         || pending.iter().any(|record| is_kured_request(record, node));
-    match sentinel_obstacle(&found, &session.settings.kured.sentinel.image) {
+    match sentinel_obstacle(&found, session.settings.kured.sentinel.is_enabled()) {
         Some((why, hint)) if !already_requested => Err(refused(&why, &format!("{hint}; {ALTERNATIVES}"))),
         _ => Ok(Action::Kured),
     }
@@ -65,7 +65,7 @@ fn fall_back_to_pod(session: &Session, kured: &str) -> anyhow::Result<Action> {
 }
 
 /// If maint cannot trigger a reboot through kured's sentinel file, returns the reason and a hint.
-fn sentinel_obstacle(places: &[LockLocation], image: &str) -> Option<(String, String)> {
+fn sentinel_obstacle(places: &[LockLocation], has_pod: bool) -> Option<(String, String)> {
     if let Some((place, command)) = places.iter().find_map(|place| Some((place, place.sentinel_command.as_ref()?))) {
         let why = format!(
             "kured runs the command `{command}` (--reboot-sentinel-command of {}) to decide whether to reboot, \
@@ -74,12 +74,11 @@ fn sentinel_obstacle(places: &[LockLocation], image: &str) -> Option<(String, St
         );
         return Some((why, "make that command request a reboot on the node, then try again".to_owned()));
     }
-    image.is_empty().then(|| {
+    (!has_pod).then(|| {
         (
-            "maint triggers kured through its sentinel file, but no [kured.sentinel] image is set in this \
-             configuration"
+            "maint triggers kured through its sentinel file, but [kured.sentinel] is not enabled".to_owned(),
+            "set the chart's actions.enabled, or apply deploy/actions and set [kured.sentinel] enabled = true"
                 .to_owned(),
-            "set it in the leader's configuration and pass that here with --config FILE".to_owned(),
         )
     })
 }
@@ -104,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn triggering_kured_needs_a_sentinel_file_and_an_image() {
+    fn triggering_kured_needs_a_sentinel_file_and_a_pod() {
         let place = |command: Option<&str>| LockLocation {
             namespace: "kube-system".into(),
             name: "kured".into(),
@@ -117,12 +116,12 @@ mod tests {
             runners: Vec::new(),
         };
         let rows = [
-            ("a file and an image", None, "busybox@sha256:0", None),
-            ("no image", None, "", Some("no [kured.sentinel] image is set")),
-            ("a command", Some("needs-restarting -r"), "busybox@sha256:0", Some("`needs-restarting -r`")),
+            ("a file and a pod", None, true, None),
+            ("no pod", None, false, Some("[kured.sentinel] is not enabled")),
+            ("a command", Some("needs-restarting -r"), true, Some("`needs-restarting -r`")),
         ];
-        for (row, command, image, expected) in rows {
-            let why = sentinel_obstacle(&[place(None), place(command)], image).map(|(why, _)| why);
+        for (row, command, has_pod, expected) in rows {
+            let why = sentinel_obstacle(&[place(None), place(command)], has_pod).map(|(why, _)| why);
             assert_eq!(why.is_some(), expected.is_some(), "{row}: {why:?}");
             assert!(why.unwrap_or_default().contains(expected.unwrap_or_default()), "{row}");
         }

@@ -51,6 +51,10 @@ pub struct Settings {
     /// The name of the cluster in notifications and on the status page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_name: Option<String>,
+    /// maint's own image, which its pods use unless they have another. The service reads it from its Pod if it is not
+    /// set and a pod needs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
     /// Whether maint starts unattended runs.
     pub mode: Mode,
     /// Expected duration of one run in seconds. An unattended run starts only if its window has this much time left.
@@ -115,6 +119,7 @@ impl Default for Settings {
         Self {
             namespace: "maint".to_owned(),
             cluster_name: None,
+            image: None,
             mode: Mode::Observe,
             expected_duration_seconds: 1800,
             max_nodes_per_window: 1,
@@ -143,6 +148,17 @@ impl Default for Settings {
             exemptions: Vec::new(),
             scopes: BTreeMap::new(),
         }
+    }
+}
+
+impl Settings {
+    /// Whether an enabled pod needs maint's own image, and that image is not known.
+    pub fn lacks_own_image(&self) -> bool {
+        let (action, sentinel, canary) = (&self.action.pod, &self.kured.sentinel, &self.canary);
+        let pods =
+            [(action.enabled, &action.image), (sentinel.enabled, &sentinel.image), (canary.enabled, &canary.image)];
+        self.image.as_deref().is_none_or(str::is_empty)
+            && pods.iter().any(|(enabled, image)| *enabled && image.is_empty())
     }
 }
 

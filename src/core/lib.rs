@@ -35,6 +35,7 @@ mod sample;
 pub mod selector;
 pub mod state;
 pub mod text;
+pub mod uninstall;
 pub mod windows;
 
 /// The workspace's time library. Kubernetes timestamps decode into its types.

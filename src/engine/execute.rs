@@ -167,17 +167,16 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::CreateActionPod { name, node, boot_id } => {
-                let pod = action_pod::manifest(&self.settings.action.pod, name, node, boot_id);
+                let pod = action_pod::manifest(&self.settings, action_pod::RUN, name, node, boot_id);
                 self.create_pod(guard, &self.settings.action.pod.namespace, pod).await
             }
             Effect::DeleteActionPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.action.pod.namespace, name, uid).await
             }
             Effect::CreateSentinelPod { name, node, path, mark, wanted_on } => {
-                let settings = &self.settings.kured.sentinel;
                 let request = sentinel_pod::SentinelRequest { name, node, path, mark, wanted_on: wanted_on.as_deref() };
-                let pod = sentinel_pod::manifest(settings, &request);
-                self.create_pod(guard, &settings.namespace, pod).await
+                let pod = sentinel_pod::manifest(&self.settings, &request);
+                self.create_pod(guard, &self.settings.kured.sentinel.namespace, pod).await
             }
             Effect::DeleteSentinelPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.kured.sentinel.namespace, name, uid).await
@@ -188,7 +187,7 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             }
             Effect::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
             Effect::CreateCanaryPod { name, node, mark } => {
-                let pod = canary_pod::manifest(&self.settings.canary, record, name, node, mark);
+                let pod = canary_pod::manifest(&self.settings, record, name, node, mark);
                 self.create_pod(guard, names::CANARY, pod).await
             }
             Effect::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,

@@ -5,6 +5,7 @@ mod health;
 mod kured;
 mod listen;
 mod live;
+pub(crate) mod own_image;
 mod replica;
 mod ticks;
 

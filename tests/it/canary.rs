@@ -67,13 +67,7 @@ fn rejects_unusable_settings() {
     let text = "[canary]\nenabled = true\nname = \"a b\"\nqueries = 0\ntimeout_seconds = 0\n";
     let (_folder, path) = folder(&[("maint.toml", text)]);
     let run = maint(&["config", "check", &format!("{path}/maint.toml")]);
-    for expected in [
-        "`image` is empty",
-        "is not a valid DNS name",
-        "between 1 and 1000",
-        "less than `queries`",
-        "between 1 and 3600",
-    ] {
+    for expected in ["is not a valid DNS name", "between 1 and 1000", "less than `queries`", "between 1 and 3600"] {
         assert!(run.code != 0 && run.to_string().contains(expected), "{expected}: {run}");
     }
 }

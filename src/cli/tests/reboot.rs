@@ -86,7 +86,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             Some("kured"),
             "",
             Exit::Usage,
-            &["no [kured.sentinel] image is set", "--config FILE", "--action pod"],
+            &["[kured.sentinel] is not enabled", "actions.enabled", "--action pod"],
         ),
         (
             "no image: no fallback to an enabled pod",
@@ -94,7 +94,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             None,
             POD,
             Exit::Usage,
-            &["no [kured.sentinel] image is set"],
+            &["[kured.sentinel] is not enabled"],
         ),
         (
             "a command",
@@ -111,7 +111,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             Some("kured"),
             "",
             Exit::Usage,
-            &["no [kured.sentinel] image is set"],
+            &["[kured.sentinel] is not enabled"],
         ),
         (
             "forbidden",

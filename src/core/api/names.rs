@@ -54,6 +54,8 @@ pub const REPORTING_CONTROLLER: &str = "maint.dev/maint";
 pub const PROBE_ACCOUNT: &str = "maint-probe";
 /// The canary's namespace, service account and container.
 pub const CANARY: &str = "maint-canary";
+/// The environment variable, set to "true", without which `maint on-node` does nothing.
+pub const ENV_ON_NODE: &str = "MAINT_ON_NODE";
 /// The leader's Lease in maint's namespace.
 pub const LEASE: &str = "maint";
 

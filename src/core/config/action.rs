@@ -18,7 +18,7 @@ pub struct PodAction {
     pub enabled: bool,
     /// Namespace of the pod.
     pub namespace: String,
-    /// Image with a shell and `nsenter`, pinned by digest. It must already be on the node.
+    /// An image with a shell and `nsenter`; empty for maint's own.
     pub image: String,
     /// The command. It runs in the host's namespaces after the boot ID has been checked.
     pub command: Vec<String>,

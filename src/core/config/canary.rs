@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Canary {
     /// Off by default, because it needs the namespace and permissions in `deploy/canary`.
     pub enabled: bool,
-    /// maint's own image.
+    /// An image of maint; empty for the service's own.
     pub image: String,
     /// Whether to pull the image even if it is already on the node.
     pub always_pull: bool,

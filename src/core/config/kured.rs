@@ -30,14 +30,23 @@ impl KuredSettings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SentinelPod {
+    /// Off by default, because it writes to the node. Setting `image` also enables it.
+    pub enabled: bool,
     /// Namespace of the pod. It must admit pods with a hostPath volume.
     pub namespace: String,
-    /// Image with `/bin/sh`, `touch` and `rm`, pinned by digest. `maint reboot` needs it to trigger kured.
+    /// An image with `/bin/sh`, `cat` and `rm`; empty for maint's own.
     pub image: String,
+}
+
+impl SentinelPod {
+    /// Whether maint may create the pod, which `maint reboot` needs to trigger kured.
+    pub fn is_enabled(&self) -> bool {
+        self.enabled || !self.image.is_empty()
+    }
 }
 
 impl Default for SentinelPod {
     fn default() -> Self {
-        Self { namespace: "maint-actions".to_owned(), image: String::new() }
+        Self { enabled: false, namespace: "maint-actions".to_owned(), image: String::new() }
     }
 }

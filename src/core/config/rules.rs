@@ -239,10 +239,7 @@ pub(super) const RULES: &[Rule] = &[
         check: drain::selections,
     },
     Rule { help: "see runbooks/operations/custom-gates.md in the maint repository for all keys", check: custom::gates },
-    Rule {
-        help: "the canary needs maint's own image, and limits that allow it to both pass and fail",
-        check: canary::keys,
-    },
+    Rule { help: "the canary needs a DNS name, and limits that allow it to both pass and fail", check: canary::keys },
     Rule {
         help: "a database needs a namespace, a label selector and at least one instance",
         check: workloads::databases,
@@ -296,14 +293,6 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         help: "no run could start in this window; extend it, or lower `expected_duration_seconds`",
         check: windows::total_duration,
-    },
-    Rule {
-        help: "set an image that you trust; there is no default because the pod is privileged",
-        check: |s| {
-            let missing = s.action.pod.enabled && s.action.pod.image.is_empty();
-            let problem = || (path(&["action", "pod", "image"]), "is empty, but action `pod` is enabled".to_owned());
-            if missing { vec![problem()] } else { Vec::new() }
-        },
     },
     Rule {
         help: "give only the host of kured's --prometheus-url, without scheme, port or path, such as \

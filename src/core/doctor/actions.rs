@@ -35,8 +35,7 @@ fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, 
 
 /// The pods that this configuration lets maint create.
 pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight> {
-    let paths =
-        sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| !settings.kured.sentinel.image.is_empty());
+    let paths = sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| settings.kured.sentinel.is_enabled());
     paths.map(Preflight::Sentinel).chain(settings.action.pod.enabled.then_some(Preflight::ActionPod)).collect()
 }
 
@@ -44,7 +43,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
     read(SourceId::DaemonSets, &input.facts.daemon_sets, &mut results);
     results.extend(configured_pods(input.facts, input.settings).iter().map(|pod| check_pod(input, pod)));
-    let status = if input.settings.kured.sentinel.image.is_empty() { Status::Warn } else { Status::Block };
+    let status = if input.settings.kured.sentinel.is_enabled() { Status::Block } else { Status::Warn };
     for (set, sentinel) in sentinels(input.facts) {
         // Family `kured-settings` reports a sentinel command and unreadable flags.
         if let Err(why @ SentinelError::NotMounted(_)) = sentinel {
@@ -71,8 +70,10 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
             "namespace {namespace} admits {name}; each run checks its image before the cordon"
         )),
         Some(DryRun::Rejected(why)) => {
-            CheckResult::new(Status::Block, None, format!("maint cannot create {name}: {why}"))
-                .help(format!("apply deploy/actions, and exempt namespace {namespace} from admission policies"))
+            CheckResult::new(Status::Block, None, format!("maint cannot create {name}: {why}")).help(format!(
+                "set the chart's actions.enabled or apply deploy/actions, and exempt namespace {namespace} from \
+                     admission policies"
+            ))
         }
         Some(DryRun::NotPermitted) => {
             CheckResult::new(Status::Warn, None, format!("{name} was not checked: you lack the permissions"))

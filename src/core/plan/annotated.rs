@@ -80,8 +80,8 @@ pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Ac
         LockLocations::Unreadable(why) => Err(why),
         _ if settings.action.pod.enabled => Ok(Action::Pod),
         LockLocations::NotInstalled => {
-            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true and an \
-                 image, or use maint run"
+            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or \
+                 use maint run"
                 .to_owned())
         }
         LockLocations::Found(_) => {

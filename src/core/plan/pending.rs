@@ -137,10 +137,7 @@ fn first_clause(text: &str) -> &str {
 fn validate_action(run: &Run<'_>, action: Action, scope: &Scope) -> Result<(), String> {
     let pod = &run.input.settings.action.pod;
     match action {
-        Action::Pod if !pod.enabled => {
-            Err("action `pod` is not enabled: set [action.pod] enabled = true and an image".to_owned())
-        }
-        Action::Pod if pod.image.is_empty() => Err("action `pod` has no image: set [action.pod] image".to_owned()),
+        Action::Pod if !pod.enabled => Err("action `pod` is not enabled: set [action.pod] enabled = true".to_owned()),
         Action::Kured if !scope.reboots => {
             Err(format!("kured can only reboot, and scope {} does not reboot: choose another action", scope.name))
         }

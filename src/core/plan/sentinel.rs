@@ -54,9 +54,9 @@ impl<'a> Run<'a> {
 
 /// The host path of the sentinel that the target's kured reads, or why maint cannot create it.
 pub(super) fn host_path(run: &Run<'_>) -> Result<String, String> {
-    if run.input.settings.kured.sentinel.image.is_empty() {
-        return Err("kured needs a sentinel file, but no image is configured for the pod that creates it: set \
-             [kured.sentinel] image, or choose another action"
+    if !run.input.settings.kured.sentinel.is_enabled() {
+        return Err("kured needs a sentinel file, but the pod that creates it is not enabled: set \
+             [kured.sentinel] enabled = true, or choose another action"
             .to_owned());
     }
     // Node pools can share a lock and differ in their sentinel: the DaemonSet with a pod on the target comes first.

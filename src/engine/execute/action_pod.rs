@@ -1,9 +1,9 @@
 //! The short-lived privileged pod that runs the action, such as a reboot, on a node.
 
 use k8s_openapi::api::core::v1::{Pod, PodSpec, SecurityContext};
-use maint_core::config::PodAction;
+use maint_core::config::Settings;
 
-use super::pod;
+use super::pod::{self, Program};
 
 /// Runs the command in the host's namespaces. It checks the boot ID first, so that the pod does nothing if the node has
 /// already rebooted.
@@ -14,16 +14,19 @@ if [ "$now" != "$EXPECTED_BOOT_ID" ]; then
 fi
 exec nsenter --target 1 --mount --uts --ipc --net --pid -- "$@""#;
 
+/// Runs the configured command.
+pub(super) const RUN: Program = Program { subcommand: "run-command", script: SCRIPT };
+
 /// Seconds after which the kubelet terminates the pod if the command hangs.
 const DEADLINE_SECONDS: i64 = 300;
 
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
-pub(super) fn manifest(action: &PodAction, name: &str, node: &str, boot_id: &str) -> Pod {
-    let mut command = vec!["/bin/sh", "-c", SCRIPT, "maint"];
-    command.extend(action.command.iter().map(String::as_str));
+pub(super) fn manifest(settings: &Settings, program: Program, name: &str, node: &str, boot_id: &str) -> Pod {
+    let action = &settings.action.pod;
     let mut metadata = pod::metadata(&action.namespace, name, ("maint.dev/action", "pod"));
     metadata.annotations = Some(pod::map(&[("maint.dev/reboot-action", "true")]));
-    let mut container = pod::shell("action", &action.image, &command, &[("EXPECTED_BOOT_ID", boot_id)]);
+    let mut container =
+        program.container("action", settings, &action.image, &action.command, &[("EXPECTED_BOOT_ID", boot_id)]);
     container.security_context =
         Some(SecurityContext { privileged: Some(true), run_as_user: Some(0), ..SecurityContext::default() });
     let spec = PodSpec {
@@ -43,8 +46,16 @@ mod tests {
 
     #[test]
     fn checks_the_boot_id_and_binds_to_the_node() {
-        let action = PodAction { image: "busybox@sha256:00".into(), ..PodAction::default() };
-        let pod = json!(manifest(&action, "maint-a", "worker2", "boot-1"));
+        let mut settings = Settings { image: Some("maint:2".into()), ..Settings::default() };
+        let own = json!(manifest(&settings, RUN, "maint-a", "worker2", "boot-1"))["spec"]["containers"][0].take();
+        assert_eq!((&own["image"], &own["command"]), (&json!("maint:2"), &json!(null)));
+        assert_eq!(own["args"], json!(["on-node", "run-command", "--", "systemctl", "reboot"]));
+        let env = json!([{"name": "EXPECTED_BOOT_ID", "value": "boot-1"}, {"name": "MAINT_ON_NODE", "value": "true"}]);
+        assert_eq!(own["env"], env);
+
+        settings.action.pod.image = "busybox@sha256:00".into();
+        let pod = json!(manifest(&settings, RUN, "maint-a", "worker2", "boot-1"));
+        assert_eq!(pod["spec"]["containers"][0]["image"], "busybox@sha256:00");
         assert_eq!(pod["spec"]["nodeName"], "worker2");
         let container = &pod["spec"]["containers"][0];
         assert_eq!(container["env"][0]["value"], "boot-1");

@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, PodSpec, Se
 use kube::Resource as _;
 use maint_core::api::names;
 use maint_core::api::record::Maintenance;
-use maint_core::config::Canary;
+use maint_core::config::Settings;
 
 use super::pod;
 
@@ -15,7 +15,8 @@ const USER: i64 = 65532;
 const RESULT_FILE: &str = "/dev/termination-log";
 
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
-pub(super) fn manifest(canary: &Canary, record: &Maintenance, name: &str, node: &str, mark: &str) -> Pod {
+pub(super) fn manifest(settings: &Settings, record: &Maintenance, name: &str, node: &str, mark: &str) -> Pod {
+    let canary = &settings.canary;
     let mut metadata = pod::metadata(names::CANARY, name, ("app.kubernetes.io/name", names::CANARY));
     metadata.annotations = Some(pod::map(&[(names::ANNOTATION_CANARY, mark)]));
     // The pod is garbage collected even if a user removes the finalizer of the Maintenance.
@@ -34,7 +35,7 @@ pub(super) fn manifest(canary: &Canary, record: &Maintenance, name: &str, node: 
     ];
     let container = Container {
         name: names::CANARY.into(),
-        image: Some(canary.image.clone()),
+        image: pod::image_or_own(settings, &canary.image),
         image_pull_policy: Some(if canary.always_pull { "Always" } else { "IfNotPresent" }.into()),
         args: Some(pod::strings(&args)),
         termination_message_path: Some(RESULT_FILE.into()),

@@ -7,6 +7,8 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::core::ObjectMeta;
+use maint_core::api::names::ENV_ON_NODE;
+use maint_core::config::Settings;
 
 /// Completes a pod that runs once on a node, tolerates every taint and has no API token.
 pub(super) fn on_node(node: &str, metadata: ObjectMeta, container: Container, spec: PodSpec) -> Pod {
@@ -31,18 +33,48 @@ pub(super) fn metadata(namespace: &str, name: &str, label: (&str, &str)) -> Obje
     }
 }
 
-/// A small container that runs a shell script.
-pub(super) fn shell(name: &str, image: &str, command: &[&str], env: &[(&str, &str)]) -> Container {
-    let variable =
-        |&(name, value): &(&str, &str)| EnvVar { name: name.into(), value: Some(value.into()), value_from: None };
-    Container {
-        name: name.into(),
-        image: Some(image.into()),
-        command: Some(strings(command)),
-        env: Some(env.iter().map(variable).collect()),
-        resources: Some(resources("10m", "16Mi", None)),
-        ..Container::default()
+/// A step that a pod performs on a node, in the form for each kind of image.
+#[derive(Clone, Copy)]
+pub(super) struct Program {
+    /// The subcommand of `maint on-node`, for maint's own image.
+    pub(super) subcommand: &'static str,
+    /// The shell script, for a configured image.
+    pub(super) script: &'static str,
+}
+
+impl Program {
+    /// A small container that runs the step. An empty `image` selects maint's own.
+    pub(super) fn container(
+        self,
+        name: &str,
+        settings: &Settings,
+        image: &str,
+        arguments: &[String],
+        env: &[(&str, &str)],
+    ) -> Container {
+        let variable =
+            |&(name, value): &(&str, &str)| EnvVar { name: name.into(), value: Some(value.into()), value_from: None };
+        let with_arguments = |start: &[&str]| Some([strings(start), arguments.to_vec()].concat());
+        let mut container = Container {
+            name: name.into(),
+            image: image_or_own(settings, image),
+            env: Some(env.iter().map(variable).collect()),
+            resources: Some(resources("10m", "16Mi", None)),
+            ..Container::default()
+        };
+        if image.is_empty() {
+            container.args = with_arguments(&["on-node", self.subcommand, "--"]);
+            container.env.get_or_insert_default().push(variable(&(ENV_ON_NODE, "true")));
+        } else {
+            container.command = with_arguments(&["/bin/sh", "-c", self.script, "maint"]);
+        }
+        container
     }
+}
+
+/// The configured image, or maint's own if that is empty.
+pub(super) fn image_or_own(settings: &Settings, image: &str) -> Option<String> {
+    if image.is_empty() { settings.image.clone() } else { Some(image.to_owned()) }
 }
 
 /// No capabilities, no privilege escalation and a read-only root filesystem.

@@ -1,9 +1,10 @@
-//! The preflight pod. It is the action pod or the sentinel pod with a script that only checks.
+//! The preflight pod. It is the action pod or the sentinel pod with a program that only checks.
 
 use k8s_openapi::api::core::v1::Pod;
 use maint_core::config::Settings;
 use maint_core::plan::Preflight;
 
+use super::pod::Program;
 use super::{action_pod, sentinel_pod};
 
 /// Checks that the command exists on the host. Exit code 127 means that the host has no shell for the check.
@@ -15,18 +16,18 @@ const CHECK_DIRECTORY: &str = r#"[ -w "${FILE%/*}" ] || { echo "the sentinel's d
 
 /// Builds the pod. Admission and the kubelet treat it like the real one.
 pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &str) -> Pod {
-    let (mut pod, script) = match of {
-        Preflight::ActionPod => (action_pod::manifest(&settings.action.pod, name, node, ""), FIND_COMMAND),
+    let mut pod = match of {
+        Preflight::ActionPod => {
+            let program = Program { subcommand: "check-command", script: FIND_COMMAND };
+            action_pod::manifest(settings, program, name, node, "")
+        }
         Preflight::Sentinel(path) => {
             let request = sentinel_pod::SentinelRequest { name, node, path, mark: "", wanted_on: None };
-            (sentinel_pod::manifest(&settings.kured.sentinel, &request), CHECK_DIRECTORY)
+            sentinel_pod::running(settings, Program { subcommand: "check-sentinel", script: CHECK_DIRECTORY }, &request)
         }
     };
     pod.metadata.labels.get_or_insert_default().insert("maint.dev/action".into(), "preflight".into());
     pod.metadata.annotations.get_or_insert_default().clear();
-    for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
-        container.command.get_or_insert_default()[2] = script.into();
-    }
     pod
 }
 
@@ -39,13 +40,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn differs_from_the_action_pod_only_in_its_script() {
-        let settings = Settings::default();
-        let mut preflight = json!(manifest(&settings, &Preflight::ActionPod, "a", "worker2"));
-        let mut action = json!(action_pod::manifest(&settings.action.pod, "a", "worker2", ""));
-        assert_eq!(preflight["spec"]["containers"][0]["command"][2].take(), FIND_COMMAND);
-        assert!(action["spec"]["containers"][0]["command"][2].take().as_str().unwrap().contains("exec nsenter"));
-        assert_eq!(preflight["spec"], action["spec"]);
+    fn differs_from_the_action_pod_only_in_its_program() {
+        let rows = [("", "/args/1", "check-command"), ("busybox@sha256:00", "/command/2", FIND_COMMAND)];
+        for (image, place, expected) in rows {
+            let mut settings = Settings::default();
+            settings.action.pod.image = image.into();
+            let mut preflight = json!(manifest(&settings, &Preflight::ActionPod, "a", "worker2"));
+            let mut action = json!(action_pod::manifest(&settings, action_pod::RUN, "a", "worker2", ""));
+            let pointer = format!("/spec/containers/0{place}");
+            assert_eq!(preflight.pointer_mut(&pointer).unwrap().take(), expected);
+            assert_ne!(action.pointer_mut(&pointer).unwrap().take(), expected);
+            assert_eq!(preflight["spec"], action["spec"]);
+        }
     }
 
     #[test]

@@ -4,9 +4,9 @@
 //! With SELinux, their namespace must be allowed to write there.
 
 use k8s_openapi::api::core::v1::{Container, HostPathVolumeSource, Pod, PodSpec, SecurityContext, Volume, VolumeMount};
-use maint_core::config::SentinelPod;
+use maint_core::config::Settings;
 
-use super::pod;
+use super::pod::{self, Program};
 
 /// Creates the file if it is missing and the boot ID matches. The content identifies the owner.
 const CREATE: &str = r#"now="$(cat /proc/sys/kernel/random/boot_id)"
@@ -52,18 +52,27 @@ pub(super) struct SentinelRequest<'a> {
 }
 
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
-pub(super) fn manifest(settings: &SentinelPod, request: &SentinelRequest<'_>) -> Pod {
+pub(super) fn manifest(settings: &Settings, request: &SentinelRequest<'_>) -> Pod {
+    let program = match request.wanted_on {
+        Some(_) => Program { subcommand: "create-sentinel", script: CREATE },
+        None => Program { subcommand: "remove-sentinel", script: REMOVE },
+    };
+    running(settings, program, request)
+}
+
+/// Builds the pod around any program.
+pub(super) fn running(settings: &Settings, program: Program, request: &SentinelRequest<'_>) -> Pod {
+    let sentinel = &settings.kured.sentinel;
     let (folder, file) = request.path.rsplit_once('/').unwrap_or_default();
     let folder = if folder.is_empty() { "/" } else { folder };
-    let script = if request.wanted_on.is_some() { CREATE } else { REMOVE };
-    let metadata = pod::metadata(&settings.namespace, request.name, ("maint.dev/action", "sentinel"));
+    let metadata = pod::metadata(&sentinel.namespace, request.name, ("maint.dev/action", "sentinel"));
     let file = format!("{MOUNT_PATH}/{file}");
     let env = [("FILE", &*file), ("MARK", request.mark), ("EXPECTED_BOOT_ID", request.wanted_on.unwrap_or_default())];
     let mount = VolumeMount { name: "folder".into(), mount_path: MOUNT_PATH.into(), ..VolumeMount::default() };
     let container = Container {
         security_context: Some(SecurityContext { privileged: Some(false), run_as_user: Some(0), ..pod::restricted() }),
         volume_mounts: Some(vec![mount]),
-        ..pod::shell("sentinel", &settings.image, &["/bin/sh", "-c", script], &env)
+        ..program.container("sentinel", settings, &sentinel.image, &[], &env)
     };
     let host_path = Some(HostPathVolumeSource { path: folder.into(), type_: Some("Directory".into()) });
     let spec = PodSpec {
@@ -91,12 +100,14 @@ mod tests {
 
     #[test]
     fn mounts_one_host_directory_without_privileges() {
-        let settings = SentinelPod { image: "busybox@sha256:00".into(), ..SentinelPod::default() };
+        let settings = Settings { image: Some("maint:2".into()), ..Settings::default() };
         let pod = json!(manifest(&settings, &sample_request(Some("boot-1"))));
         assert_eq!(pod["spec"]["nodeName"], "worker2");
         assert_eq!(pod["metadata"]["namespace"], "maint-actions");
         assert_eq!(pod["spec"]["volumes"][0]["hostPath"]["path"], "/var/run");
         let container = &pod["spec"]["containers"][0];
+        assert_eq!(container["image"], "maint:2");
+        assert_eq!(container["args"], json!(["on-node", "create-sentinel", "--"]));
         assert_eq!(container["env"][0]["value"], "/sentinel/reboot-required");
         assert_eq!(container["securityContext"]["privileged"], false);
         assert_eq!(container["securityContext"]["capabilities"]["drop"], json!(["ALL"]));

@@ -5,10 +5,11 @@ use maint_core::api::names::LABEL_OWN_PODS;
 use maint_core::config::Settings;
 use maint_core::doctor::DryRun;
 use maint_core::plan::Preflight;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Requests;
 use crate::execute::{BodyFormat, Calls, WriteError, preflight_pod};
+use crate::serve::own_image::image_of;
 
 /// Text in the API server's message that distinguishes an RBAC denial from an admission denial.
 const DENIED_BY_RBAC: &str = "cannot create resource";
@@ -25,11 +26,15 @@ impl<C: Calls> Requests<C> {
 
     async fn try_dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> Result<DryRun, WriteError> {
         let namespace = pod.namespace(settings);
-        let service = self.service_user().await?;
+        let service_pod = self.service_pod().await?;
+        let account = service_pod["spec"]["serviceAccountName"].as_str();
+        let service = account.map(|account| format!("system:serviceaccount:{}:{account}", self.namespace));
+        let mut settings = settings.clone();
+        settings.image.get_or_insert_with(|| image_of(&service_pod).unwrap_or("maint").to_owned());
         let is_about_service =
             |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         let path = format!("/api/v1/namespaces/{namespace}/pods?dryRun=All");
-        let manifest = preflight_pod::manifest(settings, pod, "maint-doctor", node);
+        let manifest = preflight_pod::manifest(&settings, pod, "maint-doctor", node);
         if let Err(error) = self.call(Method::POST, &path, BodyFormat::Json, json!(manifest)).await {
             let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
             return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
@@ -44,13 +49,12 @@ impl<C: Calls> Requests<C> {
         }
     }
 
-    /// The user name of the service's pods, or `None` if the service does not run in the cluster.
-    async fn service_user(&self) -> Result<Option<String>, WriteError> {
+    /// A pod of the service, or null if the service does not run in the cluster.
+    async fn service_pod(&self) -> Result<Value, WriteError> {
         let (namespace, (label, value)) = (&self.namespace, LABEL_OWN_PODS);
         let pods =
             self.calls.read(&format!("/api/v1/namespaces/{namespace}/pods?labelSelector={label}%3D{value}")).await?;
-        let account = pods["items"][0]["spec"]["serviceAccountName"].as_str();
-        Ok(account.map(|account| format!("system:serviceaccount:{namespace}:{account}")))
+        Ok(pods["items"][0].clone())
     }
 
     async fn may_create_pods(&self, user: &str, namespace: &str) -> Result<bool, WriteError> {

@@ -8,10 +8,11 @@ use maint_core::api::SourceId;
 use maint_core::config::{NotifyError, Settings};
 use tokio::sync::Notify;
 
+use super::own_image;
 use super::{ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, Ticks, health_routes, listen, routes};
 use crate::client::{Access, AccessOptions, ClientError, Failover};
 use crate::controller::{KubeRecords, KubeWatches, Ports};
-use crate::execute::{KubeFenced, KubeReports, RECORDS};
+use crate::execute::{KubeCalls, KubeFenced, KubeReports, RECORDS};
 use crate::leader::{ClientSource, ElectionError, KubernetesLease};
 use crate::notify::{EventPoster, receivers};
 use crate::observe::{KubeReader, Observer, expected};
@@ -59,6 +60,16 @@ pub enum ServeError {
         /// The cause.
         error: std::io::Error,
     },
+    /// A pod needs maint's own image, which is not known.
+    #[error(
+        "cannot read maint's image from pod {pod}: {why}\n  hint: outside of a pod, set `image` in the configuration"
+    )]
+    OwnImage {
+        /// The namespace and name of this replica's pod.
+        pod: String,
+        /// The cause.
+        why: String,
+    },
     /// The CRDs are not installed.
     #[error("the resource {RECORDS} is not installed\n  hint: maint crds | kubectl apply -f -")]
     NoCrds,
@@ -69,12 +80,16 @@ pub enum ServeError {
 pub async fn serve(
     env: Env,
     owner: TaskOwner,
-    settings: Settings,
+    mut settings: Settings,
     options: LiveOptions,
     stop: impl Future<Output = ()>,
 ) -> Result<ReplicaEnd, ServeError> {
-    let settings = Arc::new(settings);
     let access = Access::load(&options.access).await?;
+    if settings.lacks_own_image() {
+        let calls = KubeCalls::new(access.client()?, env.clock.clone());
+        settings.image = Some(own_image::read(&calls, &env.clock, &settings.namespace, &options.pod).await?);
+    }
+    let settings = Arc::new(settings);
     let endpoints = api_endpoints(&env, &access, &settings).await?;
     let handler = {
         // A separate failover client, so that a query that times out does not move the reconciler to another endpoint.

@@ -62,6 +62,7 @@ pub(super) fn skip_with_kured(s: &Settings) -> Violations {
     let set = [
         ("kured.hosts", !kured.hosts.is_empty()),
         ("kured.prometheus", !kured.prometheus.is_empty()),
+        ("kured.sentinel.enabled", kured.sentinel.enabled),
         ("kured.sentinel.image", !kured.sentinel.image.is_empty()),
     ];
     let Some((key, _)) = set.into_iter().find(|(_, set)| *set) else { return Violations::new() };

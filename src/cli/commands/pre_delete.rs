@@ -1,0 +1,81 @@
+//! `maint pre-delete`: the chart's pre-delete hook. It ends all runs, so that maint can be removed.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use maint_core::api::{SourceId, names};
+use maint_core::facts::Observation;
+use maint_core::uninstall::{self, AUTHOR, HaltChange, Progress};
+use maint_engine::execute::WriteError;
+use maint_engine::request::Field;
+
+use crate::cli::cluster::Session;
+use crate::cli::{Common, Exit, Failure, terminal};
+
+const POLL_SECONDS: u64 = 3;
+
+/// Arguments of `pre-delete`.
+#[derive(Debug, Args)]
+pub struct PreDelete {
+    /// How long to wait for the runs
+    #[arg(long, value_name = "SECONDS")]
+    timeout_seconds: u64,
+}
+
+impl PreDelete {
+    /// Runs the subcommand.
+    /// Fails if a run needs the user, or does not end in time.
+    pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
+        let session = Session::open(common).await?;
+        let (mut was_ready, mut reported) = (false, String::new());
+        for _ in 0..=self.timeout_seconds / POLL_SECONDS {
+            // The API may be unreachable while a node reboots.
+            let progress = advance(&session).await.unwrap_or_else(|error| Progress::Waiting(format!("{error:#}")));
+            let is_ready = progress == Progress::Ready;
+            match progress {
+                // The second poll finds a run that the leader started just before the halt.
+                Progress::Ready if was_ready => {
+                    terminal::stderr("no run is in flight: maint can be removed\n")?;
+                    return Ok(Exit::Success);
+                }
+                Progress::Refused(text) => return Err(Failure { exit: Exit::NeedsAttention, text }.into()),
+                Progress::Waiting(why) if why != reported => {
+                    terminal::stderr(&format!("{why}\n"))?;
+                    reported = why;
+                }
+                Progress::Ready | Progress::Waiting(_) => {}
+            }
+            was_ready = is_ready;
+            session.clock.sleep(Duration::from_secs(POLL_SECONDS)).await;
+        }
+        let text = format!("timed out: {reported}\n  hint: run `maint status`, and uninstall again");
+        Err(Failure { exit: Exit::TimedOut, text }.into())
+    }
+}
+
+/// Reads the halt and the runs, and performs one step.
+async fn advance(session: &Session) -> anyhow::Result<Progress> {
+    let facts = session.facts(&[SourceId::ConfigMaps]).await;
+    ensure!(matches!(facts.config_maps, Observation::Known { .. }), "cannot read whether maint is halted");
+    let control = facts.config_maps.good().find(|map| map.metadata.name == names::CONTROL_CONFIG_MAP);
+    let halt = control.and_then(|map| map.data.get(names::CONTROL_HALT_KEY));
+    let (records, malformed) = match session.records.all(true).await {
+        // Without the CRD there are no runs.
+        Err(WriteError::NotFound(_)) => return Ok(Progress::Ready),
+        listed => listed.context("cannot list the runs")?,
+    };
+    ensure!(malformed.is_empty(), "cannot read {}", malformed.join("; "));
+    let step = uninstall::step(&records, halt.map(String::as_str), session.now());
+    match &step.halt {
+        Some(HaltChange::Set(halt)) => session.requests.halt(Some(&serde_json::to_value(halt)?)).await?,
+        Some(HaltChange::Lift) => session.requests.halt(None).await?,
+        None => {}
+    }
+    for record in step.cancel {
+        let name = record.metadata.name.as_deref().unwrap_or_default();
+        session.requests.send_command(name, Field::Cancel, &session.command(AUTHOR, record), None).await?;
+        terminal::stderr(&format!("cancelled run {name}\n"))?;
+    }
+    Ok(step.progress)
+}

@@ -1,0 +1,171 @@
+//! Decides how to end all runs before maint is removed, so that no cordon, lock entry or finalizer stays behind.
+//!
+//! Uncommitted runs are cancelled, committed runs finish, and a Held run stops the removal. A halt keeps new runs from
+//! starting. It would also pause the uncordon of a committed run, so it is set only while there is none.
+
+use jiff::Timestamp;
+
+use crate::api::record::Maintenance;
+use crate::api::{Document as _, Halt, Phase, after, is_expired};
+use crate::plan::FINALIZER;
+
+/// The author of the cancellations and of the halt.
+pub const AUTHOR: &str = "helm uninstall";
+/// The halt outlasts the removal of the service. It expires, so that it does not block the next installation.
+const HALT_SECONDS: i64 = 180;
+/// A halt with less time left is renewed.
+const RENEW_SECONDS: i64 = 120;
+
+/// A change to the halt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HaltChange {
+    /// Set or renew it.
+    Set(Halt),
+    /// Remove it.
+    Lift,
+}
+
+/// Whether maint can be removed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Progress {
+    /// No run has anything left in the cluster, and none can start.
+    Ready,
+    /// Not yet, for this reason.
+    Waiting(String),
+    /// Not until the user acts as this text says.
+    Refused(String),
+}
+
+/// The writes of one step, and its result.
+#[derive(Debug, Clone)]
+pub struct Step<'a> {
+    /// The change to the halt, if any. A user's halt is never changed.
+    pub halt: Option<HaltChange>,
+    /// The runs to cancel.
+    pub cancel: Vec<&'a Maintenance>,
+    /// The result.
+    pub progress: Progress,
+}
+
+/// Plans the next step from all Maintenances and the stored halt document.
+pub fn step<'a>(records: &'a [Maintenance], halt: Option<&str>, now: Timestamp) -> Step<'a> {
+    let (own_halt, halted_by_user) = match halt.map(Halt::parse) {
+        None => (None, false),
+        Some(Ok(halt)) if is_expired(halt.until, now) => (None, false),
+        Some(Ok(halt)) if halt.by == AUTHOR => (Some(halt), false),
+        Some(_) => (None, true),
+    };
+    let lift = own_halt.is_some().then_some(HaltChange::Lift);
+    let committed = records.iter().find(|record| record.phase().is_committed());
+    if let Some(why) = refusal(records, committed.filter(|_| halted_by_user)) {
+        return Step { halt: lift, cancel: Vec::new(), progress: Progress::Refused(why) };
+    }
+    let cancel = records.iter().filter(|record| {
+        let phase = record.phase();
+        // kured would repeat a cancelled request at each query while the committed run lasts.
+        let is_queued = phase == Phase::Pending && committed.is_some();
+        !phase.is_terminal() && !phase.is_committed() && !is_queued && record.spec.cancel.is_none()
+    });
+    let is_halted = halted_by_user || own_halt.is_some_and(|halt| !is_expired(halt.until, after(now, RENEW_SECONDS)));
+    let halt = match committed {
+        Some(_) => lift,
+        None if is_halted => None,
+        None => Some(HaltChange::Set(Halt {
+            by: AUTHOR.to_owned(),
+            reason: "maint is being removed".to_owned(),
+            since: now,
+            until: Some(after(now, HALT_SECONDS)),
+        })),
+    };
+    let progress = match committed.or_else(|| records.iter().find(|record| is_unfinished(record))) {
+        Some(record) => Progress::Waiting(format!("waiting for run {} ({})", name(record), record.phase())),
+        None if halt.is_some() => Progress::Waiting("halting maintenance".to_owned()),
+        None => Progress::Ready,
+    };
+    Step { halt, cancel: cancel.collect(), progress }
+}
+
+/// Why waiting cannot help. `paused` is a committed run that a user's halt keeps from finishing.
+fn refusal(records: &[Maintenance], paused: Option<&Maintenance>) -> Option<String> {
+    if let Some(held) = records.iter().find(|record| record.phase() == Phase::Held) {
+        let (name, node) = (name(held), &held.spec.node_name);
+        return Some(format!(
+            "run {name} is Held, and {node} is not verified\n  hint: run `maint show {name}`, then `maint resume \
+             {name}` or `maint cancel {name} --accept`, and uninstall again"
+        ));
+    }
+    paused.map(|run| {
+        format!("run {} cannot finish during the halt\n  hint: run `maint unhalt`, and uninstall again", name(run))
+    })
+}
+
+/// The leader removes the finalizer last, after the run's pods, sentinel and lock entry.
+fn is_unfinished(record: &Maintenance) -> bool {
+    record.phase().is_in_flight() || record.metadata.finalizers.iter().flatten().any(|one| one == FINALIZER)
+}
+
+fn name(record: &Maintenance) -> &str {
+    record.metadata.name.as_deref().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::record::{MaintenanceSpec, MaintenanceStatus};
+
+    /// A Maintenance that is named after its phase. A trailing `*` adds the finalizer.
+    fn record(text: &str) -> Maintenance {
+        let phase = text.trim_end_matches('*');
+        let mut record = Maintenance::new(phase, MaintenanceSpec::default());
+        record.metadata.finalizers = (phase != text).then(|| vec![FINALIZER.to_owned()]);
+        record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+        record
+    }
+
+    #[test]
+    fn removal_waits_until_no_run_has_anything_left() {
+        let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
+        let halt = |by: &str, seconds| {
+            let until = Some(after(now, seconds));
+            serde_json::to_string(&Halt { by: by.into(), reason: String::new(), since: now, until }).ok()
+        };
+        let (own, user) = (halt(AUTHOR, 170), halt("ops", 5000));
+        // Runs, the stored halt, and the step as "halt change|cancelled runs|progress".
+        let rows = [
+            ("", None, "set||waiting"),
+            ("Succeeded Failed", own.clone(), "||ready"),
+            ("", halt(AUTHOR, 20), "set||waiting"),
+            ("", halt("ops", -1), "set||waiting"),
+            ("", user.clone(), "||ready"),
+            ("", Some("unreadable".to_owned()), "||ready"),
+            // This needs no leader, so that a broken installation can be removed.
+            ("Pending", own.clone(), "|Pending|ready"),
+            ("Pending*", own.clone(), "|Pending|waiting"),
+            ("Draining* Pending", None, "set|Draining Pending|waiting"),
+            ("Acting*", user.clone(), "|Acting|waiting"),
+            ("BackingOut*", user.clone(), "|BackingOut|waiting"),
+            ("Cancelled*", own.clone(), "||waiting"),
+            ("Returning* Pending", None, "||waiting"),
+            ("Verifying* Cordoning*", own.clone(), "lift|Cordoning|waiting"),
+            ("Settling", None, "||waiting"),
+            ("Returning*", user, "||refused"),
+            ("Held* Draining*", own, "lift||refused"),
+        ];
+        for (runs, stored, expected) in rows {
+            let records: Vec<Maintenance> = runs.split_whitespace().map(record).collect();
+            let step = step(&records, stored.as_deref(), now);
+            let change = match step.halt {
+                None => "",
+                Some(HaltChange::Set(_)) => "set",
+                Some(HaltChange::Lift) => "lift",
+            };
+            let progress = match step.progress {
+                Progress::Ready => "ready",
+                Progress::Waiting(_) => "waiting",
+                Progress::Refused(_) => "refused",
+            };
+            let cancelled: Vec<&str> = step.cancel.into_iter().map(name).collect();
+            assert_eq!(format!("{change}|{}|{progress}", cancelled.join(" ")), expected, "{runs}, {stored:?}");
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Finds maint's own image in its Pod. An environment variable would not follow kustomize or a mutating webhook.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::ServeError;
+use crate::execute::Calls;
+use crate::runtime::Clock;
+
+/// After a reboot, the pod can start before its node's network works.
+const ATTEMPTS: u32 = 5;
+const RETRY: Duration = Duration::from_secs(2);
+
+/// The image of the container `maint`, or else of the first container.
+pub(crate) fn image_of(pod: &Value) -> Option<&str> {
+    let containers = pod["spec"]["containers"].as_array()?;
+    containers.iter().find(|container| container["name"] == "maint").or(containers.first())?["image"].as_str()
+}
+
+/// Reads the image of a pod. It lists the pod, because the service has no permission to get one.
+pub(super) async fn read(calls: &impl Calls, clock: &Clock, namespace: &str, pod: &str) -> Result<String, ServeError> {
+    let path = format!("/api/v1/namespaces/{namespace}/pods?fieldSelector=metadata.name%3D{pod}");
+    let mut listed = calls.read(&path).await;
+    for _ in 1..ATTEMPTS {
+        if listed.is_err() {
+            clock.sleep(RETRY).await;
+            listed = calls.read(&path).await;
+        }
+    }
+    let failed = |why: String| ServeError::OwnImage { pod: format!("{namespace}/{pod}"), why };
+    let list = listed.map_err(|error| failed(error.to_string()))?;
+    image_of(&list["items"][0]).map(str::to_owned).ok_or_else(|| failed("the pod does not exist".to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::execute::KubeCalls;
+    use crate::testing;
+
+    #[tokio::test(start_paused = true)]
+    async fn reads_the_image_beside_a_sidecar_and_after_errors() {
+        let (env, _owner) = testing::env();
+        let containers = json!([{"name": "proxy", "image": "proxy:1"}, {"name": "maint", "image": "mirror/maint:2"}]);
+        let pods = json!([{"spec": {"containers": containers}}]);
+        let rows = [
+            (ATTEMPTS - 1, pods.clone(), "mirror/maint:2"),
+            (ATTEMPTS, pods, "cannot read maint's image from pod ops/maint-a: "),
+            (0, json!([]), "cannot read maint's image from pod ops/maint-a: the pod does not exist"),
+        ];
+        for (errors, items, expected) in rows {
+            let requests = AtomicU32::new(0);
+            let client = testing::client(move |request| {
+                assert_eq!(request.uri(), "/api/v1/namespaces/ops/pods?fieldSelector=metadata.name%3Dmaint-a");
+                if requests.fetch_add(1, Ordering::Relaxed) < errors {
+                    testing::status(503, "ServiceUnavailable", "starting")
+                } else {
+                    testing::json(200, &json!({"items": items}))
+                }
+            });
+            let found = read(&KubeCalls::new(client, env.clock.clone()), &env.clock, "ops", "maint-a").await;
+            let found = found.unwrap_or_else(|error| error.to_string());
+            assert!(found.starts_with(expected), "{found}");
+        }
+    }
+}
