@@ -1,0 +1,144 @@
+# Publishes a tag vX.Y.Z under this repository's name: the image, the chart, the command line and an SBOM, all signed.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  REGISTRY: ghcr.io
+  # The version of deploy/image/Dockerfile.
+  RUSTUP_TOOLCHAIN: "1.95"
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    outputs:
+      version: ${{ steps.names.outputs.version }}
+      image: ${{ steps.names.outputs.image }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - id: names
+        name: Check that the tag is the version
+        run: |
+          version=$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[] | select(.name == "maint").version')
+          test "v$version" = "$GITHUB_REF_NAME"
+          echo "version=$version" >>"$GITHUB_OUTPUT"
+          echo "image=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+      - run: cargo install --locked cargo-deny@0.19.0
+      - run: cargo deny --locked check
+      - run: cargo test --locked
+
+  image:
+    needs: check
+    strategy:
+      matrix:
+        include:
+          - {arch: amd64, runner: ubuntu-24.04}
+          - {arch: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    permissions:
+      contents: read
+      packages: write
+    env:
+      TAG: ${{ needs.check.outputs.image }}:${{ needs.check.outputs.version }}-${{ matrix.arch }}
+    steps:
+      - uses: actions/checkout@v4
+      - name: Build and try the image
+        run: |
+          docker build -f deploy/image/Dockerfile -t "$TAG" \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
+          docker run --rm --read-only -v "$PWD/tests/fixtures/three-node-k3s:/dump:ro" "$TAG" check worker2 --from /dump
+      - name: Push
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          docker push "$TAG"
+
+  # Not static: on a workstation, glibc loads the shared libraries that nsswitch.conf names.
+  cli:
+    needs: check
+    strategy:
+      matrix:
+        include:
+          - {name: linux-amd64, runner: ubuntu-22.04}
+          - {name: linux-arm64, runner: ubuntu-22.04-arm}
+          - {name: darwin-arm64, runner: macos-15}
+    runs-on: ${{ matrix.runner }}
+    env:
+      ARCHIVE: maint-${{ needs.check.outputs.version }}-${{ matrix.name }}.tar.gz
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - name: Build and try the binary
+        run: |
+          cargo build --locked --release
+          target/release/maint check worker2 --from tests/fixtures/three-node-k3s
+          tar -czf "$ARCHIVE" LICENSE -C target/release maint
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.name }}
+          path: ${{ env.ARCHIVE }}
+
+  publish:
+    needs: [check, image, cli]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
+      # cosign signs with this workflow's identity.
+      id-token: write
+    env:
+      VERSION: ${{ needs.check.outputs.version }}
+      IMAGE: ${{ needs.check.outputs.image }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: azure/setup-helm@v4
+      - uses: sigstore/cosign-installer@v3
+      - uses: actions/download-artifact@v4
+        with:
+          path: dist
+          merge-multiple: true
+      - uses: anchore/sbom-action@v0
+        with:
+          file: Cargo.lock
+          format: spdx-json
+          output-file: dist/maint.spdx.json
+          upload-artifact: false
+          upload-release-assets: false
+      - name: Log in
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+      - name: Publish and sign the image and the chart
+        run: |
+          digest_of() { docker buildx imagetools inspect --raw "$1" | sha256sum | sed 's/^/sha256:/; s/ .*//'; }
+          docker buildx imagetools create --tag "$IMAGE:$VERSION" "$IMAGE:$VERSION"-{amd64,arm64}
+          digest=$(digest_of "$IMAGE:$VERSION")
+          cosign sign --yes --recursive "$IMAGE@$digest"
+          cosign attest --yes --type spdxjson --predicate dist/maint.spdx.json "$IMAGE@$digest"
+
+          sed -i "s|^  repository: \"\"|  repository: $IMAGE|" deploy/chart/values.yaml
+          helm lint --strict deploy/chart
+          helm package deploy/chart --destination dist
+          helm push "dist/maint-$VERSION.tgz" "oci://$IMAGE/charts" 2>&1 | tee pushed
+          cosign sign --yes "$IMAGE/charts/maint@$(sed -n 's/^Digest: //p' pushed)"
+      - name: Create the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        working-directory: dist
+        run: |
+          sha256sum maint* >SHA256SUMS
+          cosign sign-blob --yes --bundle SHA256SUMS.bundle SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes ./*
