@@ -1,4 +1,4 @@
-# Optional: the namespace for privileged pods (action `pod` and kured's sentinel). See ../README.md.
+# Optional: the namespace for privileged pods (action `pod` and kured's sentinel). See ../base/README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-# maint itself: namespace, CRDs, service accounts, RBAC and two replicas. See ../README.md.
+# maint itself: namespace, CRDs, service accounts, RBAC and two replicas. See README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

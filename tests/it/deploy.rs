@@ -14,7 +14,9 @@ fn documents(path: &std::path::Path) -> Vec<Value> {
 }
 
 fn manifests() -> Vec<PathBuf> {
-    let found = files("deploy", ".yaml");
+    let mut found = files("deploy", ".yaml");
+    // `tools::helm` checks the chart.
+    found.retain(|path| !path.starts_with(root().join("deploy/chart")));
     assert!(found.len() > 10, "found only {} manifests", found.len());
     found
 }
@@ -29,6 +31,7 @@ fn roles_match_the_permission_table() {
         (DeployComponent::PodLog, "pod-log"),
     ] {
         assert_or_bless(&root().join(format!("deploy/{folder}/rbac.yaml")), &manifest(part));
+        assert_or_bless(&root().join(format!("deploy/chart/generated/rbac-{folder}.yaml")), &manifest(part));
     }
 }
 
@@ -37,6 +40,16 @@ fn crds_match_the_program() {
     let run = maint(&["crds"]);
     let text = format!("# `maint crds`, kept equal by `MAINT_BLESS=1 cargo test --test it deploy`.\n{}", run.stdout);
     assert_or_bless(&root().join("deploy/base/crds.yaml"), &text);
+    assert_or_bless(&root().join("deploy/chart/generated/crds.yaml"), &text);
+}
+
+#[test]
+fn the_manifests_have_the_version_of_the_program() {
+    let version = env!("CARGO_PKG_VERSION");
+    let chart = &documents(&root().join("deploy/chart/Chart.yaml"))[0];
+    assert_eq!((chart["version"].as_str(), chart["appVersion"].as_str()), (Some(version), Some(version)));
+    let deployment = &documents(&root().join("deploy/base/deployment.yaml"))[0];
+    assert_eq!(deployment["spec"]["template"]["spec"]["containers"][0]["image"], format!("maint:{version}"));
 }
 
 /// kustomize cannot load files outside its directory, so it needs a copy.

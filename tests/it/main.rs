@@ -30,4 +30,5 @@ mod scale;
 mod subcommands;
 mod support;
 mod tidy;
+mod tools;
 mod windows;

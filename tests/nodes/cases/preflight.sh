@@ -6,17 +6,20 @@ refused() {
   wait_until 60 nothing_is_left
 }
 
-kubectl label --overwrite namespace maint-actions pod-security.kubernetes.io/enforce=baseline
+kubectl label --field-manager helm --overwrite namespace maint-actions pod-security.kubernetes.io/enforce=baseline
 expect 3 "violates PodSecurity" maint doctor
 refused kured "violates PodSecurity"
-kubectl label --overwrite namespace maint-actions pod-security.kubernetes.io/enforce=privileged
+kubectl label --field-manager helm --overwrite namespace maint-actions pod-security.kubernetes.io/enforce=privileged
 
 kubectl -n maint-actions delete rolebinding maint
 expect 3 "may not create pods" maint doctor
-expect 3 "cannot create resource" kubectl -n maint exec deploy/maint -- /maint doctor
+expect 3 "cannot create resource" kubectl -n "$NAMESPACE" exec deploy/maint -- /maint doctor
 refused pod "cannot create resource"
 
-reconfigure '/^\[kured.sentinel\]/{n; s/@BUSYBOX@/missing.&/}; /^\[action.pod\]/a command = ["/no/such/command"]'
+missing_command='/^\[action.pod\]/a command = ["/no/such/command"]'
+reconfigure "$missing_command"$'\n''/^\[kured.sentinel\]/a image = "missing.@BUSYBOX@"'
 refused kured "ErrImagePull|ImagePullBackOff"
+refused pod "/no/such/command was not found on the node"
+reconfigure "$missing_command"$'\n''/^\[action.pod\]/a image = "@BUSYBOX@"'
 refused pod "/no/such/command was not found on the node"
 reconfigure

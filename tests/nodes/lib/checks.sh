@@ -35,18 +35,40 @@ notified() {
 }
 
 cordoned_nodes() { kubectl get nodes --field-selector spec.unschedulable=true -o name; }
-is_clear() { maint check && kubectl -n maint rollout status deployment/maint --timeout=5s && nothing_is_left; }
+is_clear() { maint check && kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=5s && nothing_is_left; }
 
 nothing_is_left() {
   assert_equal "$(cordoned_nodes)" ""
   assert_equal "$(kubectl -n maint-actions get pods -o name)" ""
-  assert_equal "$(kubectl -n kube-system get daemonset kured -o json | jq '.metadata.annotations["weave.works/kured-node-lock"]')" null
+  assert_equal "$(kured_lock)" null
 }
+kured_lock() { kubectl -n kube-system get daemonset kured -o json | jq '.metadata.annotations["weave.works/kured-node-lock"]'; }
+
+# No role, binding, namespace for pods, cordon, lock entry or finalizer of maint is left.
+maint_is_gone() {
+  nothing_is_left
+  expect 1 "" grep maint <<<"$(kubectl get clusterroles,clusterrolebindings,roles,rolebindings,namespaces -A -o name | grep -vx namespace/maint)"
+  expect 1 no kubectl auth can-i patch daemonset/kured -n kube-system --as "system:serviceaccount:$NAMESPACE:maint"
+  expect 1 "" grep -E "maint.dev/(owner|in-flight)" <<<"$(kubectl get nodes -o yaml && kubectl get maintenances -o yaml 2>&1)"
+}
+
+record_ids() { kubectl get maintenances,maintenancereports -o json | jq -r '.items[].metadata | "\(.name) \(.uid)"' | sort; }
+# has_records IDS: each of these records still exists.
+has_records() { [[ -n $1 ]] && assert_equal "$(comm -23 <(echo "$1") <(record_ids))" ""; }
+
+# start_slow_run ACTION [COMMAND]: a run on worker2 that stays in Draining until end_slow_pod.
+start_slow_run() {
+  kubectl apply -f "$HERE/manifests/slow.yaml"
+  kubectl -n shop wait --for=condition=Ready pod/slow --timeout=60s
+  "${2:-maint}" reboot worker2 --action "$1" --yes --detach
+  wait_for_phase worker2 Draining
+}
+end_slow_pod() { kubectl -n shop delete pod slow --grace-period=1; }
 
 leader_node() {
   local holder
-  holder=$(kubectl -n maint get leases -o 'jsonpath={.items[0].spec.holderIdentity}')
-  kubectl -n maint get pod "${holder%_*}" -o 'jsonpath={.spec.nodeName}'
+  holder=$(kubectl -n "$NAMESPACE" get leases -o 'jsonpath={.items[0].spec.holderIdentity}')
+  kubectl -n "$NAMESPACE" get pod "${holder%_*}" -o 'jsonpath={.spec.nodeName}'
 }
 
 # before_reboot NODE SCRIPT: `systemctl reboot` runs this first, and fails if it does. A boot removes it.
@@ -61,6 +83,6 @@ host_sysctls() { grep -r . /proc/sys/{kernel/{panic,panic_on_oops,keys},vm/{over
 print_diagnostics() {
   tail -n 20 "$STATE/hub.log"
   kubectl get nodes,pods,maintenances -A -o wide --request-timeout=10s
-  kubectl -n maint logs -l app.kubernetes.io/name=maint --tail=20 --prefix --request-timeout=10s
+  kubectl -n "$NAMESPACE" logs -l app.kubernetes.io/name=maint --tail=20 --prefix --request-timeout=10s
   maint status
 }

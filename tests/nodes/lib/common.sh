@@ -4,6 +4,8 @@ readonly STATE=/var/cache/maint-nodes
 readonly NETWORK=10.88.0
 readonly HUB_ADDRESS=$NETWORK.254
 readonly NODES=(worker1 worker2 worker3)
+# Where maint is installed. It is not the default namespace, so that a hard-coded name fails.
+NAMESPACE=ops
 # Nothing of the caller's environment, such as a proxy or a kubeconfig, reaches the cluster.
 readonly CLEAN_ENV=(env -i "PATH=$STATE/bin:/usr/sbin:/usr/bin" "HOME=$STATE/home" USER=tester LANG=C.UTF-8 "KUBECONFIG=$STATE/admin.conf")
 readonly DROP_CAPABILITIES=(setpriv --bounding-set "-sys_boot,-sys_module,-sys_time")

@@ -1,9 +1,13 @@
 # Container images, assembled with tar and imported into each node's containerd. There is no registry.
 
+needs_loader() { [[ $(readelf --program-headers "$1" 2>/dev/null) == *INTERP* ]]; }
+
 # add_file ROOT DESTINATION SOURCE: copies a file and the shared libraries that it needs.
 add_file() {
   local library
   install -D "$3" "$1/$2"
+  # Some programs need the loader even where ldd calls them static.
+  ! needs_loader "$3" || install -D /lib64/ld-linux-x86-64.so.2 "$1/lib64/ld-linux-x86-64.so.2"
   for library in $(ldd "$3" 2>/dev/null | awk '$2 == "=>" { print $3 }'); do
     install -D "$library" "$1/lib/x86_64-linux-gnu/${library##*/}"
   done
@@ -14,8 +18,6 @@ load_image() {
   local reference=$1 config=$2 work=$STATE/image file applet node pid
   local -a imports=()
   shift 2
-  # Position-independent programs need the loader even where ldd calls them static.
-  install -D /lib64/ld-linux-x86-64.so.2 "$work/root/lib64/ld-linux-x86-64.so.2"
   for file; do add_file "$work/root" "${file%%=*}" "${file#*=}"; done
   if [[ -e $work/root/bin/busybox ]]; then
     for applet in sh cat httpd ls nsenter nslookup rm sleep test touch wget; do ln -s busybox "$work/root/bin/$applet"; done
@@ -50,10 +52,10 @@ load_system_images() {
   done
 }
 
-# The layout of deploy/image/Dockerfile, with the receiver's CA as the only trusted one.
+# load_maint_image BINARY TAG: the layout of deploy/image/Dockerfile, with the receiver's CA as the only trusted one.
 load_maint_image() {
-  load_image registry.example/maint:0.1.0 '{"Entrypoint": ["/maint"], "Cmd": ["serve"], "User": "65532:65532"}' \
-    "maint=$STATE/bin/maint" "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
+  load_image "registry.example/maint:$2" '{"Entrypoint": ["/maint"], "Cmd": ["serve"], "User": "65532:65532"}' \
+    "maint=$1" "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
 }
 
 load_kured_image() {

@@ -1,4 +1,4 @@
-# Installs maint and kured. The overlays and commands are read from the installation guide, so the guide is tested too.
+# Installs maint and kured. The commands are read from the installation guide, so the guide is tested too.
 
 # documented PAGE TEXT: the first code block of a page below deploy/ that contains the text.
 documented() {
@@ -11,43 +11,63 @@ documented() {
     END { exit !found }' "$ROOT/deploy/$1" || fail "deploy/$1 has no code block with: $2"
 }
 
-# run_documented PAGE TEXT: runs that block in maint's overlay.
+# run_documented PAGE TEXT: runs that block beside maint's configuration, in the namespace of the test.
 run_documented() {
   local commands
-  commands=$(documented "$@") || return
-  (cd "$STATE/user/overlay" && in_hub timeout 300 bash -exc "$commands")
+  commands=$(documented "$@" | sed "s/-n maint /-n $NAMESPACE /") || return
+  (cd "$STATE/user/overlay" && in_hub timeout 600 bash -exc "$commands")
 }
 
 # write_config [SED_SCRIPT]
 write_config() {
-  sed -e "${1:-}" -e "s|@BUSYBOX@|$(<"$STATE/busybox.reference")|" "$HERE/manifests/maint.toml" >"$STATE/user/overlay/maint.toml"
+  local config=$STATE/user/overlay/maint.toml
+  sed -e "${1:-}" "$HERE/manifests/maint.toml" | sed "s|@BUSYBOX@|$(<"$STATE/busybox.reference")|; s/@NAMESPACE@/$NAMESPACE/" >"$config"
 }
 
-# reconfigure [SED_SCRIPT]: rolls out the test configuration with these changes.
+# reconfigure [SED_SCRIPT [HELM_FLAG...]]: rolls out the test configuration with these changes.
 reconfigure() {
+  local command
   write_config "${1:-}"
-  kubectl apply --server-side -k "$STATE/user/overlay" >/dev/null
-  kubectl -n maint rollout status deployment/maint --timeout=120s
+  command=$(documented README.md "helm upgrade --install" | sed "s/-n maint /-n $NAMESPACE /")
+  (cd "$STATE/user/overlay" && in_hub timeout 600 bash -exc "$command --set-file configToml=maint.toml ${*:2}" >/dev/null)
+  kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s
+}
+
+install_maint() {
+  cp "$HERE/manifests/values.yaml" "$STATE/user/overlay"
+  reconfigure
+}
+
+# Uninstalls the chart together with its CRDs, and deletes the namespace.
+remove_history() {
+  reconfigure "" --set uninstall.keepHistory=false
+  run_documented README.md "helm uninstall"
+  expect 1 NotFound kubectl get crd maintenances.maint.dev
+  kubectl delete namespace "$NAMESPACE"
+}
+
+# The chart has the RBAC for kured's lock, so only the flags of the component apply.
+install_kured() {
+  local overlay=$STATE/user/kured
+  cp "$HERE/manifests/kured-rbac.yaml" "$overlay"
+  cp "$ROOT/tests/fixtures/kured-raw/kured.yaml" "$overlay/kured-ds.yaml"
+  documented kured/README.md components | cat - "$HERE/manifests/kured-overlay.yaml" >"$overlay/kustomization.yaml"
+  kubectl kustomize "$overlay" | sed "s/maint.maint.svc/maint.$NAMESPACE.svc/" |
+    kubectl apply --server-side -l '!app.kubernetes.io/part-of' -f -
+  kubectl -n kube-system rollout status daemonset/kured --timeout=120s
 }
 
 install_all() {
   local user=$STATE/user
   mkdir -p "$user"/{maint,overlay,kured}
   cp -r "$ROOT/deploy" "$user/maint"
+  ln -sfn ../maint/deploy "$user/overlay/deploy"
 
-  load_maint_image
-  documented README.md configMapGenerator | sed '\|deploy/base|{p; s/base/actions/p; s/actions/canary/}' |
-    cat - "$HERE/manifests/maint-overlay.yaml" >"$user/overlay/kustomization.yaml"
-  write_config ""
-  run_documented README.md "rollout status"
-  run_documented README.md "create clusterrolebinding"
-
+  load_maint_image "$STATE/bin/maint" 0.1.0
+  install_maint
   load_kured_image
-  cp "$HERE/manifests/kured-rbac.yaml" "$user/kured"
-  cp "$ROOT/tests/fixtures/kured-raw/kured.yaml" "$user/kured/kured-ds.yaml"
-  documented kured/README.md components | cat - "$HERE/manifests/kured-overlay.yaml" >"$user/kured/kustomization.yaml"
-  kubectl apply --server-side -k "$user/kured"
   kubectl apply -f "$HERE/manifests/shop.yaml"
+  install_kured
   run_documented kured/README.md "rollout status"
   log "waiting for the first post-check"
   wait_until 180 grep -q "post-check.*9/9" "$STATE/notifications.jsonl"

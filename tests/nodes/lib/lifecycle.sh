@@ -1,6 +1,6 @@
 # Starts and stops the cluster.
 
-readonly PROGRAMS=(coredns etcd kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubeadm kubectl kubelet)
+readonly PROGRAMS=(coredns etcd helm kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubeadm kubectl kubelet)
 
 # A machine has one cluster. The lock keeps a second command from replacing it during a test.
 lock_cluster() {
@@ -65,7 +65,7 @@ create_receiver_certificate() {
   "${request[@]}" -subj /CN=receiver-ca -keyout "$STATE/receiver-ca.key" -out "$STATE/receiver-ca.crt"
   "${request[@]}" -subj /CN=receiver -keyout "$STATE/receiver.key" -out "$STATE/receiver.crt" \
     -CA "$STATE/receiver-ca.crt" -CAkey "$STATE/receiver-ca.key" \
-    -addext "subjectAltName=IP:$HUB_ADDRESS" -addext basicConstraints=CA:FALSE
+    -addext "subjectAltName=IP:$HUB_ADDRESS,DNS:receiver.default.svc" -addext basicConstraints=CA:FALSE
 } 2>"$STATE/openssl.log"
 
 start_hub() {

@@ -1,0 +1,1654 @@
+# `maint crds`, kept equal by `MAINT_BLESS=1 cargo test --test it deploy`.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: maintenances.maint.dev
+spec:
+  group: maint.dev
+  names:
+    kind: Maintenance
+    plural: maintenances
+    shortNames:
+    - mnt
+    singular: maintenance
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.nodeName
+      name: Node
+      type: string
+    - jsonPath: .spec.scope
+      name: Scope
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.outcome
+      name: Outcome
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Auto-generated derived type for MaintenanceSpec via `CustomResource`
+        properties:
+          spec:
+            description: A request for one maintenance of one node.
+            properties:
+              action:
+                description: "What performs the reboot: `kured`, `pod` or `external`."
+                type: string
+              actionDone:
+                description: Set when the external action has finished.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              approved:
+                description: Records that a user approved the maintenance.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              bootID:
+                description: >-
+                  The boot ID that the reboot request applies to. The request ends when the
+                  node's boot ID changes.
+                nullable: true
+                type: string
+              cancel:
+                description: Cancels the maintenance.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              claimed:
+                description: Set by the client that runs the command, so that the command runs at most once.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              commandWaits:
+                default: false
+                description: |-
+                  With action `external`: true if a client is waiting to claim and run the command. Otherwise a user performs the
+                  action and runs `maint done`.
+                type: boolean
+              nodeName:
+                description: Name of the node.
+                type: string
+              overrides:
+                description: Gates that a user has overridden.
+                items:
+                  description: A gate that a user has overridden.
+                  properties:
+                    by:
+                      description: The user who set the override.
+                      type: string
+                    gate:
+                      description: ID of the gate.
+                      type: string
+                    reason:
+                      description: The reason for the override.
+                      type: string
+                  required:
+                  - by
+                  - gate
+                  - reason
+                  type: object
+                type: array
+              reason:
+                default: ""
+                description: The reason given by the requester.
+                type: string
+              requestedBy:
+                default: ""
+                description: Who requested the maintenance, if known.
+                type: string
+              resume:
+                description: >-
+                  Verifies the node again and continues if it passes. With `accept`, continues
+                  without verification.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              scope:
+                description: "The kind of maintenance: a built-in or configured scope, such as `reboot`."
+                type: string
+              startTimeoutSeconds:
+                description: >-
+                  Seconds within which the run must start. After that, a manual Maintenance ends
+                  as Cancelled.
+                format: int64
+                nullable: true
+                type: integer
+              strategy:
+                description: Replaces the scope's strategy with a stronger one.
+                nullable: true
+                type: string
+              supersededBy:
+                description: |-
+                  Name of a newer Maintenance for the same node that replaces this one. A pending Maintenance then ends as
+                  Cancelled.
+                nullable: true
+                type: string
+              trigger:
+                description: "How the maintenance was requested: `manual` or `unattended`."
+                type: string
+            required:
+            - action
+            - nodeName
+            - scope
+            - trigger
+            type: object
+            x-kubernetes-validations:
+            - message: "spec.action must be one of: kured, pod, external"
+              rule: self.action in ['kured', 'pod', 'external']
+            - message: "spec.trigger must be one of: manual, unattended"
+              rule: self.trigger in ['manual', 'unattended']
+            - message: "spec.strategy must be one of: cordon-only, drain"
+              rule: "!has(self.strategy) || self.strategy in ['cordon-only', 'drain']"
+            - message: spec.nodeName is immutable
+              rule: self.nodeName == oldSelf.nodeName
+            - message: spec.scope is immutable
+              rule: self.scope == oldSelf.scope
+            - message: spec.action is immutable
+              rule: self.action == oldSelf.action
+            - message: spec.trigger is immutable
+              rule: self.trigger == oldSelf.trigger
+            - message: spec.strategy is immutable
+              rule: >-
+                has(self.strategy) == has(oldSelf.strategy) && (!has(self.strategy) ||
+                self.strategy == oldSelf.strategy)
+            - message: spec.startTimeoutSeconds is immutable
+              rule: >-
+                has(self.startTimeoutSeconds) == has(oldSelf.startTimeoutSeconds) &&
+                (!has(self.startTimeoutSeconds) || self.startTimeoutSeconds == oldSelf.startTimeoutSeconds)
+            - message: spec.bootID is immutable
+              rule: >-
+                has(self.bootID) == has(oldSelf.bootID) && (!has(self.bootID) || self.bootID ==
+                oldSelf.bootID)
+            - message: spec.claimed can be set only once
+              rule: "!has(oldSelf.claimed) || (has(self.claimed) && self.claimed == oldSelf.claimed)"
+            - message: spec.actionDone can be set only once
+              rule: "!has(oldSelf.actionDone) || (has(self.actionDone) && self.actionDone == oldSelf.actionDone)"
+            - message: spec.supersededBy can be set only once
+              rule: "!has(oldSelf.supersededBy) || (has(self.supersededBy) && self.supersededBy == oldSelf.supersededBy)"
+          status:
+            description: The observed state of a run. Only the leader writes it.
+            nullable: true
+            properties:
+              acceptedBy:
+                description: >-
+                  The user who accepted the current boot without verification (`resume
+                  --accept`), if any.
+                type: string
+              actionFailure:
+                description: Details of a failed action or preflight check.
+                nullable: true
+                properties:
+                  exitCode:
+                    description: The exit code; absent if the command never started or none was reported.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  output:
+                    description: The end of the pod's output, or the message of the kubelet or the API server.
+                    type: string
+                  pod:
+                    description: "`namespace/name` of the pod; empty for an external command."
+                    type: string
+                  reason:
+                    description: >-
+                      The kubelet's reason, such as Error or ImagePullBackOff; Rejected if the API
+                      server did not create the pod.
+                    type: string
+                type: object
+              baseline:
+                description: >-
+                  Problems that existed when the run started. Later findings are compared against
+                  them.
+                items:
+                  description: The stored result of a gate.
+                  properties:
+                    evidence:
+                      description: >-
+                        Supporting evidence, used for comparison with the baseline. The list can be
+                        truncated.
+                      items:
+                        description: A field of an object that supports a finding.
+                        properties:
+                          field:
+                            description: Path of the field.
+                            type: string
+                          object:
+                            description: The object, as `Kind namespace/name`.
+                            type: string
+                          value:
+                            description: The observed value.
+                            type: string
+                          wanted:
+                            description: The expected value.
+                            type: string
+                        required:
+                        - field
+                        - object
+                        - value
+                        - wanted
+                        type: object
+                      type: array
+                    evidenceLeftOut:
+                      description: The number of evidence entries omitted.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    gate:
+                      description: ID of the gate.
+                      type: string
+                    message:
+                      description: A human-readable description.
+                      type: string
+                    outlook:
+                      description: How to resolve the problem.
+                      nullable: true
+                      properties:
+                        heals:
+                          description: "Whether the problem resolves without user action: `yes`, `perhaps` or `no`."
+                          type: string
+                        needs:
+                          description: What is needed to resolve the problem.
+                          type: string
+                        waitEnds:
+                          description: When the relevant wait ends, RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                      required:
+                      - heals
+                      - needs
+                      type: object
+                    reason:
+                      description: The PascalCase reason.
+                      type: string
+                    since:
+                      description: When the condition started, if known. RFC 3339 UTC.
+                      nullable: true
+                      type: string
+                    status:
+                      description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
+                      type: string
+                  required:
+                  - gate
+                  - message
+                  - reason
+                  - status
+                  type: object
+                type: array
+              blockedSince:
+                description: When gates started blocking the run before the commit.
+                nullable: true
+                type: string
+              canary:
+                description: The latest canary attempt, if any.
+                nullable: true
+                properties:
+                  attempt:
+                    default: 0
+                    description: >-
+                      The attempt number, starting at 1. The pod is annotated with it, so that pods
+                      of earlier attempts are ignored.
+                    format: int64
+                    type: integer
+                  bootId:
+                    default: ""
+                    description: The boot ID that the attempt verifies.
+                    type: string
+                  deadline:
+                    default: ""
+                    description: When the attempt times out, RFC 3339 UTC.
+                    type: string
+                  endedAt:
+                    description: When the attempt ended. Absent while it is running.
+                    nullable: true
+                    type: string
+                  message:
+                    default: ""
+                    description: A human-readable summary.
+                    type: string
+                  reason:
+                    description: "`Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled."
+                    type: string
+                  result:
+                    description: The DNS query results.
+                    nullable: true
+                    properties:
+                      server:
+                        description: Address and port of the DNS server.
+                        type: string
+                      tcp:
+                        description: Queries over TCP.
+                        properties:
+                          answered:
+                            description: The number of queries that returned an address in time.
+                            format: int64
+                            type: integer
+                          asked:
+                            description: The number of queries sent. Queries are not retried.
+                            format: int64
+                            type: integer
+                          lost:
+                            additionalProperties:
+                              format: int64
+                              type: integer
+                            description: The number of lost queries, by cause.
+                            type: object
+                        required:
+                        - answered
+                        - asked
+                        type: object
+                      udp:
+                        description: Queries over UDP.
+                        properties:
+                          answered:
+                            description: The number of queries that returned an address in time.
+                            format: int64
+                            type: integer
+                          asked:
+                            description: The number of queries sent. Queries are not retried.
+                            format: int64
+                            type: integer
+                          lost:
+                            additionalProperties:
+                              format: int64
+                              type: integer
+                            description: The number of lost queries, by cause.
+                            type: object
+                        required:
+                        - answered
+                        - asked
+                        type: object
+                    required:
+                    - server
+                    - tcp
+                    - udp
+                    type: object
+                  resumed:
+                    description: A user resumed the run after this attempt failed, so another attempt follows.
+                    type: boolean
+                type: object
+              committedAt:
+                description: When the run was committed.
+                nullable: true
+                type: string
+              conditions:
+                description: The kstatus conditions and maint's own conditions.
+                items:
+                  description: A condition.
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed.
+                      type: string
+                    message:
+                      description: A human-readable description.
+                      type: string
+                    observedGeneration:
+                      description: The generation of the spec that this condition reflects.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: The PascalCase reason for the status.
+                      type: string
+                    status:
+                      description: True, False, Unknown.
+                      type: string
+                    type:
+                      description: >-
+                        Ready, Reconciling, Stalled, GatesPassed, Drained, Rebooted, KubeletReachable,
+                        Settled.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - observedGeneration
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+              configHash:
+                description: Hash of the configuration in effect when the run started.
+                type: string
+              cordonOffAt:
+                description: >-
+                  When maint observed, after the commit, that its cordon was removed or had never
+                  been set.
+                nullable: true
+                type: string
+              deadline:
+                description: The deadline of the current phase. In Settling, progress extends it.
+                nullable: true
+                type: string
+              dns:
+                description: DNS availability during the run.
+                nullable: true
+                properties:
+                  changes:
+                    default: 0
+                    description: How many times the number of ready endpoints changed.
+                    format: int64
+                    type: integer
+                  countedUntil:
+                    description: The end of the measured period, RFC 3339 UTC.
+                    nullable: true
+                    type: string
+                  events:
+                    description: >-
+                      The initial count and each change, oldest first. A long list is truncated in
+                      the middle.
+                    items:
+                      description: A change in the number of ready DNS endpoints.
+                      properties:
+                        at:
+                          default: ""
+                          description: When the change was observed, RFC 3339 UTC.
+                          type: string
+                        ready:
+                          description: The number of ready endpoints. Absent if unknown.
+                          format: int64
+                          nullable: true
+                          type: integer
+                      type: object
+                    type: array
+                  eventsLeftOut:
+                    description: The number of events omitted.
+                    format: int64
+                    type: integer
+                  lastReady:
+                    description: The last observed number of ready endpoints.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  minReady:
+                    description: >-
+                      The lowest number of ready endpoints observed. Absent if they could never be
+                      counted.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  unknownSeconds:
+                    default: 0
+                    description: Seconds without data, rounded up, because reads failed or the leader changed.
+                    format: int64
+                    type: integer
+                  unwatchedSeconds:
+                    default: 0
+                    description: >-
+                      Seconds in which endpoints were polled but not watched, rounded down. A short
+                      outage might have been missed.
+                    format: int64
+                    type: integer
+                  zeroReadySeconds:
+                    default: 0
+                    description: Seconds without a ready endpoint, rounded up.
+                    format: int64
+                    type: integer
+                type: object
+              drain:
+                description: Progress of the drain.
+                nullable: true
+                properties:
+                  evicted:
+                    default: 0
+                    description: The number of evictions that the API server accepted.
+                    format: int64
+                    type: integer
+                  left:
+                    default: 0
+                    description: The number of pods still on the node.
+                    format: int64
+                    type: integer
+                  planned:
+                    default: 0
+                    description: The number of pods to evict when the drain started.
+                    format: int64
+                    type: integer
+                  waiting:
+                    description: The remaining pods and what each is waiting for.
+                    items:
+                      type: string
+                    type: array
+                type: object
+              endsAs:
+                description: "The phase that follows BackingOut: `Failed` or `Cancelled`."
+                type: string
+              endsBecause:
+                description: >-
+                  Why the run is backing out. Meanwhile, `message` can describe what it is
+                  waiting for.
+                type: string
+              findings:
+                description: The latest findings that did not pass, worst first.
+                items:
+                  description: The stored result of a gate.
+                  properties:
+                    evidence:
+                      description: >-
+                        Supporting evidence, used for comparison with the baseline. The list can be
+                        truncated.
+                      items:
+                        description: A field of an object that supports a finding.
+                        properties:
+                          field:
+                            description: Path of the field.
+                            type: string
+                          object:
+                            description: The object, as `Kind namespace/name`.
+                            type: string
+                          value:
+                            description: The observed value.
+                            type: string
+                          wanted:
+                            description: The expected value.
+                            type: string
+                        required:
+                        - field
+                        - object
+                        - value
+                        - wanted
+                        type: object
+                      type: array
+                    evidenceLeftOut:
+                      description: The number of evidence entries omitted.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    gate:
+                      description: ID of the gate.
+                      type: string
+                    message:
+                      description: A human-readable description.
+                      type: string
+                    outlook:
+                      description: How to resolve the problem.
+                      nullable: true
+                      properties:
+                        heals:
+                          description: "Whether the problem resolves without user action: `yes`, `perhaps` or `no`."
+                          type: string
+                        needs:
+                          description: What is needed to resolve the problem.
+                          type: string
+                        waitEnds:
+                          description: When the relevant wait ends, RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                      required:
+                      - heals
+                      - needs
+                      type: object
+                    reason:
+                      description: The PascalCase reason.
+                      type: string
+                    since:
+                      description: When the condition started, if known. RFC 3339 UTC.
+                      nullable: true
+                      type: string
+                    status:
+                      description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
+                      type: string
+                  required:
+                  - gate
+                  - message
+                  - reason
+                  - status
+                  type: object
+                type: array
+              greenSince:
+                description: Since when all gates have passed in the current phase.
+                nullable: true
+                type: string
+              greenSweeps:
+                default: 0
+                description: The number of consecutive sweeps that passed.
+                format: int64
+                type: integer
+              haltedSince:
+                description: When a halt paused the run before the commit.
+                nullable: true
+                type: string
+              heardCancel:
+                description: The last `cancel` that was handled after the commit.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              heardResume:
+                description: >-
+                  The last `resume` that was handled. Each command is handled once, regardless of
+                  clock skew.
+                nullable: true
+                properties:
+                  accept:
+                    description: "For `resume` and `cancel`: continue without verifying the node."
+                    type: boolean
+                  at:
+                    description: When the command was issued, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who issued the command.
+                    type: string
+                  exitCode:
+                    description: "For `actionDone`: the exit code of the failed command."
+                    format: int64
+                    nullable: true
+                    type: integer
+                  failed:
+                    description: "For `actionDone`: the external command failed."
+                    type: boolean
+                required:
+                - at
+                - by
+                type: object
+              heldAt:
+                description: When the run last entered Held. It stays set after the run resumes.
+                nullable: true
+                type: string
+              incidents:
+                description: API outages and failures of other nodes during the run.
+                items:
+                  description: A failure during a run.
+                  properties:
+                    endedAt:
+                      description: When maint observed its end.
+                      nullable: true
+                      type: string
+                    kind:
+                      default: ""
+                      description: APIOutage, NoLeader, NodeNotReady or APIServerNotReady.
+                      type: string
+                    node:
+                      description: The node or API server that failed.
+                      type: string
+                    startedAt:
+                      default: ""
+                      description: When maint first observed it, RFC 3339 UTC.
+                      type: string
+                  type: object
+                type: array
+              intent:
+                description: The intent to perform the irreversible action. It is written before the action.
+                nullable: true
+                properties:
+                  at:
+                    description: When the intent was written.
+                    type: string
+                  bootId:
+                    description: The boot ID that the action applies to. The intent is void for any other boot.
+                    type: string
+                  validUntil:
+                    description: >-
+                      Until when a client can claim the action. It is extended only while the gates
+                      pass.
+                    type: string
+                required:
+                - at
+                - bootId
+                - validUntil
+                type: object
+              kured:
+                description: The state of the hand-over to kured.
+                nullable: true
+                properties:
+                  askEpoch:
+                    default: 0
+                    description: |-
+                      Incremented when the run needs a kured query that is later than a given change. The annotation `maint.dev/asked`
+                      records the epoch of the last query.
+                    format: int64
+                    type: integer
+                  closing:
+                    description: A withdrawn grant. kured might still act on a `go` that it already received.
+                    nullable: true
+                    properties:
+                      epoch:
+                        default: 0
+                        description: >-
+                          The epoch in which kured must have queried and been refused before maint
+                          releases the lock.
+                        format: int64
+                        type: integer
+                      pod:
+                        default: ""
+                        description: |-
+                          kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`. A change shows that the
+                          old process is gone.
+                        type: string
+                      takenAt:
+                        description: When maint first observed that it held kured's lock.
+                        nullable: true
+                        type: string
+                      used:
+                        description: |-
+                          kured took its lock under this grant and then lost it. Holding the lock no longer stops kured, so maint waits
+                          for kured to finish.
+                        type: boolean
+                    type: object
+                  grants:
+                    default: 0
+                    description: >-
+                      The number of grants that kured has used. The limit is two, and `maint resume`
+                      returns one.
+                    format: int64
+                    type: integer
+                  heldSince:
+                    description: "With an action other than `kured`: when maint first observed that it held kured's lock."
+                    nullable: true
+                    type: string
+                  listeningSince:
+                    description: "While the request is pending: when the current leader started listening for kured's queries."
+                    nullable: true
+                    type: string
+                  lockGoneSince:
+                    description: When the lock stopped naming the node while the boot ID was unchanged.
+                    nullable: true
+                    type: string
+                  periodSeconds:
+                    description: >-
+                      kured's `--period` in seconds at the hand-over, which bounds the time to its
+                      next query. 0 before the hand-over.
+                    format: int64
+                    type: integer
+                  pod:
+                    description: >-
+                      kured's pods on the node at the time of the grant, as comma-separated
+                      `uid/restarts`.
+                    type: string
+                  postRebootLabels:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      kured's `--post-reboot-node-labels`, once kured has taken its lock. maint sets
+                      them when it uncordons the node.
+                    type: object
+                  seenLock:
+                    description: >-
+                      The last observed `created` time of the node's entry in kured's lock. Set if
+                      kured's lock committed the run.
+                    nullable: true
+                    type: string
+                  sentinel:
+                    description: The sentinel file that maint created on the node, if any.
+                    nullable: true
+                    properties:
+                      askedAt:
+                        default: ""
+                        description: When maint requested the file.
+                        type: string
+                      path:
+                        default: ""
+                        description: Path of the file on the node.
+                        type: string
+                      removedAt:
+                        description: When the file was removed or found to be missing.
+                        type: string
+                    type: object
+                type: object
+              lastSweep:
+                description: Time of the last sweep that was counted.
+                nullable: true
+                type: string
+              limits:
+                description: The timeouts. Fixed when the run starts.
+                nullable: true
+                properties:
+                  drainSeconds:
+                    description: Time allowed from the first eviction attempt until the last pod is gone.
+                    format: int64
+                    type: integer
+                  handoverSeconds:
+                    description: How long gates can block the run after the cordon.
+                    format: int64
+                    type: integer
+                  returnSeconds:
+                    description: Time allowed from the commit until the node is Ready.
+                    format: int64
+                    type: integer
+                  settleSeconds:
+                    description: Time allowed without progress after the uncordon.
+                    format: int64
+                    type: integer
+                  verifySeconds:
+                    description: Time allowed from the node's return until all gates pass.
+                    format: int64
+                    type: integer
+                required:
+                - drainSeconds
+                - handoverSeconds
+                - returnSeconds
+                - settleSeconds
+                - verifySeconds
+                type: object
+              matrix:
+                description: API server to kubelet reachability before and after the action.
+                nullable: true
+                properties:
+                  after:
+                    description: Reachable and total paths after the node returned.
+                    type: string
+                  before:
+                    default: ""
+                    description: Reachable and total paths before the node was changed, such as `9/9`.
+                    type: string
+                  broken:
+                    description: "Paths that did not pass, as `server -> node: detail`."
+                    items:
+                      type: string
+                    type: array
+                type: object
+              message:
+                description: A human-readable summary.
+                type: string
+              node:
+                description: The state of the node before and after the action.
+                nullable: true
+                properties:
+                  addressesBefore:
+                    description: Internal and external IP addresses at the start.
+                    items:
+                      type: string
+                    type: array
+                  bootIdAfter:
+                    description: Boot ID after the node returned.
+                    type: string
+                  bootIdBefore:
+                    default: ""
+                    description: Boot ID at the start.
+                    type: string
+                  daemonSets:
+                    description: "`namespace/name` of the first 100 DaemonSets that had a Ready pod on the node at the start."
+                    items:
+                      type: string
+                    type: array
+                  kernelAfter:
+                    description: Kernel version after the node returned.
+                    type: string
+                  kernelBefore:
+                    default: ""
+                    description: Kernel version at the start.
+                    type: string
+                  staticPods:
+                    description: "`namespace/name` of the static pods that were Ready at the start."
+                    items:
+                      type: string
+                    type: array
+                  uid:
+                    default: ""
+                    description: UID of the Node.
+                    type: string
+                  wasUnschedulable:
+                    default: false
+                    description: >-
+                      The node was already cordoned when a manual run started. maint leaves that
+                      cordon in place.
+                    type: boolean
+                type: object
+              observedGeneration:
+                default: 0
+                description: The generation of the spec that this status reflects.
+                format: int64
+                type: integer
+              offeredAt:
+                description: >-
+                  When an intent was first written. From then on the action can still happen
+                  late, even after a cancellation.
+                nullable: true
+                type: string
+              outbox:
+                description: Notifications, queued in the same write as the change that they report.
+                items:
+                  description: A queued notification.
+                  properties:
+                    attempts:
+                      default: 0
+                      description: The number of delivery attempts.
+                      format: int64
+                      type: integer
+                    createdAt:
+                      description: When the notification was queued.
+                      type: string
+                    deliveredTo:
+                      description: Receivers that accepted the notification.
+                      items:
+                        type: string
+                      type: array
+                    id:
+                      description: A stable ID that receivers can use to drop duplicates.
+                      type: string
+                    kind:
+                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`."
+                      type: string
+                    lastError:
+                      description: The last delivery error, with secrets removed.
+                      type: string
+                    pending:
+                      description: Receivers for which delivery was attempted and has not succeeded.
+                      items:
+                        description: A receiver that has not accepted a notification yet.
+                        properties:
+                          attempts:
+                            description: The number of delivery attempts.
+                            format: int64
+                            type: integer
+                          firstAttemptAt:
+                            description: Time of the first attempt, RFC 3339 UTC.
+                            type: string
+                          givenUp:
+                            description: maint no longer retries the delivery.
+                            type: boolean
+                          lastAttemptAt:
+                            description: Time of the last attempt.
+                            type: string
+                          nextAttemptAt:
+                            description: Earliest time of the next attempt. Empty if maint has given up.
+                            type: string
+                          receiver:
+                            description: Name of the receiver in the configuration.
+                            type: string
+                        required:
+                        - attempts
+                        - firstAttemptAt
+                        - lastAttemptAt
+                        - receiver
+                        type: object
+                      type: array
+                    severity:
+                      description: "`info`, `warning` or `critical`."
+                      type: string
+                    text:
+                      description: The text of the notification.
+                      type: string
+                  required:
+                  - createdAt
+                  - id
+                  - kind
+                  - severity
+                  - text
+                  type: object
+                type: array
+              outcome:
+                description: "Why the run ended or is waiting: an outcome or a gate's reason."
+                type: string
+              phase:
+                default: ""
+                description: The phase of the run. Empty means Pending.
+                type: string
+              progressMark:
+                description: What was unhealthy at the last check in Settling. A change counts as progress.
+                type: string
+              reboots:
+                default: false
+                description: Whether the boot ID must change. Fixed when the run starts.
+                type: boolean
+              returnedAt:
+                description: When maint observed that the node had returned.
+                nullable: true
+                type: string
+              stepStartedAt:
+                description: When the current phase started, RFC 3339 UTC.
+                nullable: true
+                type: string
+              strategy:
+                description: "`cordon-only` or `drain`. Fixed when the run starts."
+                type: string
+              term:
+                default: 0
+                description: Term of the leader that wrote this status.
+                format: int64
+                type: integer
+              timeline:
+                description: The events of the run, oldest first.
+                items:
+                  description: An event in a run.
+                  properties:
+                    at:
+                      description: When the event happened.
+                      type: string
+                    message:
+                      description: A description of the event.
+                      type: string
+                    phase:
+                      description: The phase that the run entered.
+                      type: string
+                  required:
+                  - at
+                  - message
+                  - phase
+                  type: object
+                type: array
+              warnings:
+                description: Problems that did not block the run.
+                items:
+                  type: string
+                type: array
+              window:
+                description: The window in which an unattended run started.
+                nullable: true
+                properties:
+                  endsAt:
+                    default: ""
+                    description: >-
+                      When the window closes, RFC 3339 UTC. A run that is not committed by then is
+                      rolled back.
+                    type: string
+                  opening:
+                    default: ""
+                    description: "ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`."
+                    type: string
+                type: object
+              workloads:
+                description: >-
+                  The workloads that had a Ready pod on the node when it was cordoned. Each must
+                  recover.
+                items:
+                  description: A controller and its Ready pods before the drain.
+                  properties:
+                    kind:
+                      description: The controller's kind, such as Deployment.
+                      type: string
+                    name:
+                      description: The controller's name.
+                      type: string
+                    namespace:
+                      description: The controller's namespace.
+                      type: string
+                    ready:
+                      description: The number of Ready pods across all nodes.
+                      format: int64
+                      type: integer
+                  required:
+                  - kind
+                  - name
+                  - namespace
+                  - ready
+                  type: object
+                type: array
+            type: object
+        required:
+        - spec
+        title: Maintenance
+        type: object
+    selectableFields:
+    - jsonPath: .spec.nodeName
+    - jsonPath: .status.phase
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: maintenancereports.maint.dev
+spec:
+  group: maint.dev
+  names:
+    kind: MaintenanceReport
+    plural: maintenancereports
+    singular: maintenancereport
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.kind
+      name: Kind
+      type: string
+    - jsonPath: .status.verdict
+      name: Verdict
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Auto-generated derived type for MaintenanceReportSpec via `CustomResource`
+        properties:
+          spec:
+            description: The subject of a report.
+            properties:
+              accepted:
+                description: Set by a user to allow runs although this post-check is not clear.
+                nullable: true
+                properties:
+                  at:
+                    description: When the post-check was accepted, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: The user who accepted the post-check.
+                    type: string
+                  reason:
+                    description: The reason given by the user.
+                    type: string
+                  round:
+                    description: >-
+                      The value of `status.check.round` that the user accepted. Later rounds are not
+                      covered.
+                    format: int64
+                    type: integer
+                required:
+                - at
+                - by
+                - reason
+                - round
+                type: object
+              kind:
+                description: "`window`, `post-check` or `sweep`."
+                type: string
+              window:
+                description: The window occurrence that the report covers. Set for kind `window`.
+                nullable: true
+                properties:
+                  endsAt:
+                    description: When the window closed.
+                    type: string
+                  opening:
+                    description: "ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`."
+                    type: string
+                  startsAt:
+                    description: When the window opened, RFC 3339 UTC.
+                    type: string
+                required:
+                - endsAt
+                - opening
+                - startsAt
+                type: object
+            required:
+            - kind
+            type: object
+          status:
+            description: The content of a report. Only the leader writes it.
+            nullable: true
+            properties:
+              backlog:
+                default: 0
+                description: The number of nodes still waiting, including those omitted from `skipped`.
+                format: int64
+                type: integer
+              check:
+                description: The state of a post-check or sweep.
+                nullable: true
+                properties:
+                  allNodes:
+                    default: false
+                    description: All nodes are checked, not only the control plane and the nodes in `boots`.
+                    type: boolean
+                  boots:
+                    description: |-
+                      The boots that count as verified once the post-check is clear. They are stored as digests of node name and boot
+                      ID so that thousands fit.
+                    items:
+                      type: string
+                    type: array
+                  cause:
+                    description: Why the post-check started or restarted.
+                    type: string
+                  deadline:
+                    description: When a running post-check fails if it is not clear, RFC 3339 UTC.
+                    nullable: true
+                    type: string
+                  findings:
+                    description: The findings as of the last change, worst first.
+                    items:
+                      description: The stored result of a gate.
+                      properties:
+                        evidence:
+                          description: >-
+                            Supporting evidence, used for comparison with the baseline. The list can be
+                            truncated.
+                          items:
+                            description: A field of an object that supports a finding.
+                            properties:
+                              field:
+                                description: Path of the field.
+                                type: string
+                              object:
+                                description: The object, as `Kind namespace/name`.
+                                type: string
+                              value:
+                                description: The observed value.
+                                type: string
+                              wanted:
+                                description: The expected value.
+                                type: string
+                            required:
+                            - field
+                            - object
+                            - value
+                            - wanted
+                            type: object
+                          type: array
+                        evidenceLeftOut:
+                          description: The number of evidence entries omitted.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        gate:
+                          description: ID of the gate.
+                          type: string
+                        message:
+                          description: A human-readable description.
+                          type: string
+                        outlook:
+                          description: How to resolve the problem.
+                          nullable: true
+                          properties:
+                            heals:
+                              description: "Whether the problem resolves without user action: `yes`, `perhaps` or `no`."
+                              type: string
+                            needs:
+                              description: What is needed to resolve the problem.
+                              type: string
+                            waitEnds:
+                              description: When the relevant wait ends, RFC 3339 UTC.
+                              nullable: true
+                              type: string
+                          required:
+                          - heals
+                          - needs
+                          type: object
+                        reason:
+                          description: The PascalCase reason.
+                          type: string
+                        since:
+                          description: When the condition started, if known. RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                        status:
+                          description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
+                          type: string
+                      required:
+                      - gate
+                      - message
+                      - reason
+                      - status
+                      type: object
+                    type: array
+                  round:
+                    default: 0
+                    description: >-
+                      How many times the post-check has started. It restarts if another node or API
+                      server returns before it is clear.
+                    format: int64
+                    type: integer
+                  routine:
+                    default: false
+                    description: >-
+                      The only change is that workers joined. The post-check blocks no run and sends
+                      no notification if it passes.
+                    type: boolean
+                  told:
+                    description: "The faults that were already reported in a notification: reasons, and paths as `server -> node`."
+                    items:
+                      type: string
+                    type: array
+                type: object
+              madeAt:
+                description: When the report was created, RFC 3339 UTC.
+                type: string
+              message:
+                description: A one-line summary of the verdict.
+                type: string
+              mode:
+                description: The mode in effect when the report was created.
+                type: string
+              outbox:
+                description: Queued notifications.
+                items:
+                  description: A queued notification.
+                  properties:
+                    attempts:
+                      default: 0
+                      description: The number of delivery attempts.
+                      format: int64
+                      type: integer
+                    createdAt:
+                      description: When the notification was queued.
+                      type: string
+                    deliveredTo:
+                      description: Receivers that accepted the notification.
+                      items:
+                        type: string
+                      type: array
+                    id:
+                      description: A stable ID that receivers can use to drop duplicates.
+                      type: string
+                    kind:
+                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`."
+                      type: string
+                    lastError:
+                      description: The last delivery error, with secrets removed.
+                      type: string
+                    pending:
+                      description: Receivers for which delivery was attempted and has not succeeded.
+                      items:
+                        description: A receiver that has not accepted a notification yet.
+                        properties:
+                          attempts:
+                            description: The number of delivery attempts.
+                            format: int64
+                            type: integer
+                          firstAttemptAt:
+                            description: Time of the first attempt, RFC 3339 UTC.
+                            type: string
+                          givenUp:
+                            description: maint no longer retries the delivery.
+                            type: boolean
+                          lastAttemptAt:
+                            description: Time of the last attempt.
+                            type: string
+                          nextAttemptAt:
+                            description: Earliest time of the next attempt. Empty if maint has given up.
+                            type: string
+                          receiver:
+                            description: Name of the receiver in the configuration.
+                            type: string
+                        required:
+                        - attempts
+                        - firstAttemptAt
+                        - lastAttemptAt
+                        - receiver
+                        type: object
+                      type: array
+                    severity:
+                      description: "`info`, `warning` or `critical`."
+                      type: string
+                    text:
+                      description: The text of the notification.
+                      type: string
+                  required:
+                  - createdAt
+                  - id
+                  - kind
+                  - severity
+                  - text
+                  type: object
+                type: array
+              runs:
+                description: The runs in the window, in start order. The list can be truncated.
+                items:
+                  description: A run in a window.
+                  properties:
+                    dns:
+                      description: DNS availability during the run.
+                      nullable: true
+                      properties:
+                        changes:
+                          default: 0
+                          description: How many times the number of ready endpoints changed.
+                          format: int64
+                          type: integer
+                        countedUntil:
+                          description: The end of the measured period, RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                        events:
+                          description: >-
+                            The initial count and each change, oldest first. A long list is truncated in
+                            the middle.
+                          items:
+                            description: A change in the number of ready DNS endpoints.
+                            properties:
+                              at:
+                                default: ""
+                                description: When the change was observed, RFC 3339 UTC.
+                                type: string
+                              ready:
+                                description: The number of ready endpoints. Absent if unknown.
+                                format: int64
+                                nullable: true
+                                type: integer
+                            type: object
+                          type: array
+                        eventsLeftOut:
+                          description: The number of events omitted.
+                          format: int64
+                          type: integer
+                        lastReady:
+                          description: The last observed number of ready endpoints.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        minReady:
+                          description: >-
+                            The lowest number of ready endpoints observed. Absent if they could never be
+                            counted.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        unknownSeconds:
+                          default: 0
+                          description: Seconds without data, rounded up, because reads failed or the leader changed.
+                          format: int64
+                          type: integer
+                        unwatchedSeconds:
+                          default: 0
+                          description: >-
+                            Seconds in which endpoints were polled but not watched, rounded down. A short
+                            outage might have been missed.
+                          format: int64
+                          type: integer
+                        zeroReadySeconds:
+                          default: 0
+                          description: Seconds without a ready endpoint, rounded up.
+                          format: int64
+                          type: integer
+                      type: object
+                    message:
+                      description: A human-readable summary.
+                      type: string
+                    node:
+                      description: Name of the node.
+                      type: string
+                    outcome:
+                      description: Why the run ended or is waiting.
+                      type: string
+                    phase:
+                      description: The phase of the run when the report was created.
+                      type: string
+                    record:
+                      description: Name of the Maintenance.
+                      type: string
+                    seconds:
+                      description: Seconds from the cordon to the end of the run, or to the time of the report.
+                      format: int64
+                      type: integer
+                  required:
+                  - message
+                  - node
+                  - outcome
+                  - phase
+                  - record
+                  - seconds
+                  type: object
+                type: array
+              skipped:
+                description: >-
+                  Nodes whose requested maintenance did not start, longest waiting first. The
+                  list can be truncated.
+                items:
+                  description: A node whose requested maintenance did not start.
+                  properties:
+                    askedAt:
+                      description: When the maintenance was requested, RFC 3339 UTC.
+                      type: string
+                    blockedSince:
+                      description: When gates started blocking the node. Empty if none does.
+                      type: string
+                    gate:
+                      description: >-
+                        Gate of the first blocking finding. Empty if the node was never evaluated or
+                        was only waiting for its turn.
+                      type: string
+                    message:
+                      description: Message of the first blocking finding, or what the node was waiting for.
+                      type: string
+                    node:
+                      description: Name of the node.
+                      type: string
+                    reason:
+                      description: Reason of the first blocking finding.
+                      type: string
+                    record:
+                      description: Name of the Maintenance.
+                      type: string
+                    wouldHaveStarted:
+                      description: The run would have started if the mode had not been `observe`.
+                      type: boolean
+                  required:
+                  - askedAt
+                  - gate
+                  - message
+                  - node
+                  - reason
+                  - record
+                  type: object
+                type: array
+              term:
+                default: 0
+                description: Term of the leader that wrote this status.
+                format: int64
+                type: integer
+              verdict:
+                description: |-
+                  For kind `window`, the result of the window. For other kinds, `blocked` or `unknown` until it becomes `clear`.
+                  Empty while the report is being created.
+                type: string
+            type: object
+        required:
+        - spec
+        title: MaintenanceReport
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,69 @@
+{{/* Object names and labels equal those of deploy/base: the command line finds the installation by them. */}}
+{{- define "maint.labels" -}}
+app.kubernetes.io/part-of: maint
+{{- end }}
+
+{{/* The metadata of an object in the release's namespace, from (list $ NAME). */}}
+{{- define "maint.metadata" -}}
+name: {{ index . 1 }}
+namespace: {{ (index . 0).Release.Namespace | quote }}
+labels:
+  {{- include "maint.labels" . | nindent 2 }}
+{{- end }}
+
+{{- define "maint.image" -}}
+{{- $image := .Values.image }}
+{{- required "set image.repository to the image that you built from deploy/image/Dockerfile" $image.repository }}:
+{{- $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{/* A namespace with a Pod Security level, from (list $ NAME LEVEL). */}}
+{{- define "maint.namespace" -}}
+{{- $root := index . 0 }}
+{{- $name := index . 1 }}
+{{- if has $name (list $root.Release.Namespace $root.Values.kured.namespace "default" "kube-system") }}
+{{- fail (printf "the chart creates and deletes namespace %s for its pods: choose one that nothing else uses" $name) }}
+{{- end -}}
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: {{ $name | quote }}
+  labels:
+    {{- include "maint.labels" . | nindent 4 }}
+    {{- range $mode := list "enforce" "audit" "warn" }}
+    pod-security.kubernetes.io/{{ $mode }}: {{ index $ 2 }}
+    {{- end }}
+{{- end }}
+
+{{/* What the pods of the service and of the hook have in common. */}}
+{{- define "maint.pod" -}}
+automountServiceAccountToken: true
+{{- range $key := list "imagePullSecrets" "nodeSelector" "priorityClassName" "tolerations" }}
+{{- with get $.Values $key }}
+{{ dict $key . | toYaml }}
+{{- end }}
+{{- end }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile:
+    type: RuntimeDefault
+{{- end }}
+
+{{- define "maint.restricted" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{- define "maint.container" -}}
+name: maint
+image: {{ include "maint.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+resources:
+  {{- toYaml .Values.resources | nindent 2 }}
+{{ include "maint.restricted" . }}
+{{- end }}

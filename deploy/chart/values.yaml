@@ -1,0 +1,115 @@
+# The values of maint's chart. The installation guide is deploy/README.md.
+
+image:
+  # Required. The image of deploy/image/Dockerfile, such as registry.example/maint.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  # sha256:..., to pin the image.
+  digest: ""
+  pullPolicy: IfNotPresent
+# Secrets in the release's namespace, as [{name: NAME}].
+imagePullSecrets: []
+
+# maint's configuration, with the keys of config/maint.toml. The chart sets the namespaces. Quote "off", which YAML
+# reads as false.
+config: {}
+#   mode: auto
+#   windows:
+#     - {name: nightly, days: [mon, tue, wed, thu], start: "23:30", duration: 5h, zone: Europe/Berlin}
+
+# The configuration as TOML, for `--set-file configToml=maint.toml`. Keys of `config` override it.
+configToml: ""
+
+# Receivers' URLs and secrets. Each becomes the file /etc/maint/secrets/KEY, from the Secret maint-notify.
+secrets: {}
+#   slack-url: https://...
+
+# Mounts this Secret there instead.
+existingSecret: ""
+
+# Lets maint take kured's lock. Permission to patch kured's DaemonSet is root access to every node.
+kured:
+  enabled: false
+  name: kured
+  namespace: kube-system
+
+# Lets maint start a reboot itself: by a privileged pod, or with `kured` by a pod that creates kured's sentinel file.
+# The chart creates the namespace. Permission to create pods there is root access to every node.
+actions:
+  enabled: false
+  namespace: maint-actions
+
+# Tests DNS on a node after its reboot, with an unprivileged pod in the namespace maint-canary.
+canary:
+  enabled: false
+
+# An autoscaler that keeps two CoreDNS replicas, for k3s. See deploy/coredns-floor/README.md.
+corednsFloor:
+  enabled: false
+  namespace: kube-system
+  deployment: coredns
+  minReplicas: 2
+  maxReplicas: 5
+
+# A slower and weaker matrix probe that needs no `nodes/proxy`. See deploy/pod-log/README.md.
+podLog:
+  enabled: false
+  namespace: maint-probe
+  # Any image that idles and writes no log. Your nodes already have one: `crictl images`.
+  image: registry.k8s.io/pause:3.10
+
+# Admits connections only from kured's namespace and, with `monitoring`, from Prometheus. Egress is not restricted.
+networkPolicy:
+  enabled: false
+  prometheusNamespace: monitoring
+  # More peers. If kured uses hostNetwork, add an ipBlock with the addresses of your nodes.
+  from: []
+
+# Objects for the Prometheus Operator.
+monitoring:
+  enabled: false
+  # The labels by which your Prometheus selects them, such as {release: kube-prometheus-stack}.
+  labels: {}
+
+# RBAC subjects for the user roles, such as [{kind: Group, name: ops}].
+access:
+  viewers: []
+  checkers: []
+  operators: []
+
+# More cluster-wide RBAC rules for the service, such as `list` on the kind that a custom gate reads.
+extraRules: []
+
+uninstall:
+  # false deletes the CRDs, and with them all runs and reports.
+  keepHistory: true
+  # How long the pre-delete hook waits for a run in flight.
+  timeoutSeconds: 1800
+
+# Replicas never share a node. On a single node, set 1.
+replicas: 2
+resources:
+  # No CPU limit: a throttled leader can lose its Lease.
+  requests:
+    cpu: 20m
+    memory: 48Mi
+  limits:
+    memory: 256Mi
+# If a quota limits critical pods (as GKE does outside kube-system), the namespace needs a ResourceQuota for them.
+priorityClassName: system-cluster-critical
+nodeSelector: {}
+tolerations:
+  - key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  # k3s and RKE2 use these taints for dedicated servers.
+  - key: node-role.kubernetes.io/etcd
+    operator: Exists
+  - key: CriticalAddonsOnly
+    operator: Exists
+podAnnotations: {}
+podLabels: {}
+# For example HTTPS_PROXY, or SSL_CERT_FILE with a mounted CA.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

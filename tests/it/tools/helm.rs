@@ -1,0 +1,204 @@
+//! Renders the chart with Helm, and compares it with the kustomize paths.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use maint_core::config::Settings;
+use serde_json::{Value, json};
+
+use crate::support::{folder, root};
+use crate::tidy::read_text;
+
+/// Objects by `Kind/namespace/name`.
+type Objects = BTreeMap<String, Value>;
+
+/// Runs a program without a cluster. Returns its output, or its error message.
+fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
+    let output = Command::new(program).args(arguments).env("KUBECONFIG", "/dev/null").current_dir(root()).output();
+    let output = output.unwrap_or_else(|error| panic!("cannot run {program}: {error}"));
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
+    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+}
+
+/// The configuration's name loses its hash, which each tool computes differently.
+fn objects(text: &str) -> Objects {
+    let text = regex::Regex::new(r"maint-config-\w{10}").expect("a pattern").replace_all(text, "maint-config");
+    let mut objects = Objects::new();
+    for object in serde_saphyr::from_multiple::<Value>(&text).expect("YAML").into_iter().filter(Value::is_object) {
+        let parts = [&object["kind"], &object["metadata"]["namespace"], &object["metadata"]["name"]];
+        let key = parts.map(|part| part.as_str().unwrap_or_default()).join("/");
+        assert!(objects.insert(key.clone(), object).is_none(), "{key} appears twice");
+    }
+    objects
+}
+
+fn template(namespace: &str, values: &Value) -> Result<String, String> {
+    let (_folder, path) = folder(&[("values.json", &values.to_string())]);
+    let (file, image) = (format!("--values={path}/values.json"), "--set=image.repository=maint");
+    run("helm", &["template", "any", "deploy/chart", "--kube-version=1.31.0", "-n", namespace, &file, image])
+}
+
+fn chart(namespace: &str, values: &Value) -> Objects {
+    objects(&template(namespace, values).expect("the chart renders"))
+}
+
+fn settings(objects: &Objects, namespace: &str) -> Settings {
+    let text = objects[&format!("ConfigMap/{namespace}/maint-config")]["data"]["maint.toml"].as_str().expect("TOML");
+    Settings::parse(text, "maint.toml").unwrap_or_else(|errors| panic!("{}\n{text}", errors.render(false)))
+}
+
+fn kustomize(resources: &[&str], components: &[&str]) -> Objects {
+    let (folder, path) = folder(&[]);
+    std::os::unix::fs::symlink(root().join("deploy"), folder.path().join("deploy")).expect("a link");
+    let paths = |names: &[&str]| names.iter().map(|name| format!("deploy/{name}")).collect::<Vec<_>>();
+    let overlay = json!({"resources": paths(resources), "components": paths(components)});
+    std::fs::write(folder.path().join("kustomization.yaml"), overlay.to_string()).expect("written");
+    objects(&run("kubectl", &["kustomize", &path]).expect("the overlay renders"))
+}
+
+fn all_switches() -> Value {
+    let on = json!({"enabled": true});
+    json!({"kured": on, "actions": on, "canary": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
+}
+
+#[test]
+#[ignore = "needs helm and kubectl"]
+fn the_chart_equals_the_kustomize_paths() {
+    let rows = [
+        (json!({}), kustomize(&["base"], &[])),
+        (all_switches(), kustomize(&["base", "actions", "canary", "coredns-floor"], &["kured", "pod-log"])),
+    ];
+    for (mut values, mut expected) in rows {
+        values["uninstall"] = json!({"keepHistory": false});
+        let mut found = chart("maint", &values);
+        // Helm creates the release's namespace, and only the chart has the hook and its account.
+        expected.remove("Namespace//maint").expect("the namespace");
+        let hook = ["Job/maint/maint-uninstall", "ServiceAccount/maint/maint-uninstall"];
+        for key in hook.into_iter().chain(["ClusterRoleBinding//maint-operator", "RoleBinding/maint/maint-operator"]) {
+            found.remove(key).expect(key);
+        }
+        let container = &mut found.get_mut("Deployment/maint/maint").expect("a Deployment")["spec"]["template"]["spec"]
+            ["containers"][0];
+        // This is the API server's default.
+        assert_eq!(
+            container.as_object_mut().and_then(|all| all.remove("imagePullPolicy")),
+            Some(json!("IfNotPresent"))
+        );
+        for objects in [&mut found, &mut expected] {
+            objects.get_mut("ConfigMap/maint/maint-config").expect("a configuration")["data"].take();
+        }
+        assert_eq!(Vec::from_iter(found.keys()), Vec::from_iter(expected.keys()));
+        for (key, object) in &expected {
+            assert_eq!(&found[key], object, "{key}");
+        }
+    }
+    assert_eq!(settings(&chart("maint", &json!({})), "maint"), Settings::default());
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn every_object_follows_the_chosen_names() {
+    let mut values = all_switches();
+    values["kured"] = json!({"enabled": true, "name": "reboots", "namespace": "system"});
+    values["actions"]["namespace"] = json!("root-pods");
+    values["podLog"]["namespace"] = json!("idle-pods");
+    values["networkPolicy"] = json!({"enabled": true});
+    values["monitoring"] = json!({"enabled": true, "labels": {"release": "prometheus"}});
+    // In the last two namespaces, the release's Role has the same name as another one.
+    for namespace in ["ops", "system", "default"] {
+        let objects = chart(namespace, &values);
+        let text = json!(objects).to_string();
+        for old in ["maint", "maint-actions", "maint-probe"] {
+            assert!(!text.contains(&format!("\"namespace\":\"{old}\"")), "{namespace}: an object is in {old}");
+        }
+        let has_rule = |key: &str, rule: &str| objects[key]["rules"].to_string().contains(rule);
+        assert!(has_rule("Role/system/maint", "\"resourceNames\":[\"reboots\"]"));
+        assert!(has_rule(&format!("Role/{namespace}/maint"), "leases") && has_rule("Role/default/maint", "events"));
+        assert_eq!(objects["RoleBinding/root-pods/maint"]["subjects"][0]["namespace"], namespace);
+        let policy = &objects[&format!("NetworkPolicy/{namespace}/maint")]["spec"]["ingress"][0]["from"];
+        let peer = |name| json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": name}}});
+        assert_eq!(policy, &json!([peer("system"), peer("monitoring")]));
+        let monitor = &objects[&format!("ServiceMonitor/{namespace}/maint")];
+        assert_eq!(monitor["metadata"]["labels"]["release"], "prometheus");
+        let service = &objects[&format!("Service/{namespace}/maint")];
+        assert_eq!(monitor["spec"]["selector"]["matchLabels"], service["metadata"]["labels"]);
+
+        let expected = format!(
+            "namespace = '{namespace}'\naction.pod = {{ enabled = true, namespace = 'root-pods' }}\n\
+             kured.sentinel = {{ enabled = true, namespace = 'root-pods' }}\ncanary.enabled = true\n\
+             matrix = {{ probe = 'pod-log', pod_log_namespace = 'idle-pods' }}"
+        );
+        assert_eq!(Ok(settings(&objects, namespace)), Settings::parse(&expected, "expected"));
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_configuration_keeps_its_types_and_restarts_the_pods() {
+    let shipped = read_text(&root().join("config/maint.toml"));
+    let text = "mode = 'auto'\nrun.drain_timeout_seconds = 604800\ngates.coredns-hpa = 'off'\ncanary.always_pull = false\n\
+        windows = [{ name = 'a', days = ['mon'], start = '23:30', duration = '5h', zone = 'UTC' }]\n\
+        drain.rules = [{ name = 'a', pods = 'app=a', order = -5 }]";
+    let config = json!(text.parse::<toml::Table>().expect("TOML"));
+    let rows =
+        [json!({"config": config}), json!({"configToml": text}), json!({"configToml": shipped, "config": config})];
+    for values in &rows {
+        assert_eq!(Ok(settings(&chart("maint", values), "maint")), Settings::parse(text, "expected"));
+    }
+    let pods = |values: &Value| {
+        let text = template("maint", values).expect("the chart renders");
+        text.split("\n---\n").find(|part| part.contains("\nkind: Deployment\n")).expect("a Deployment").to_owned()
+    };
+    assert_ne!(pods(&json!({})), pods(&rows[0]));
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn secrets_are_mounted_and_history_is_kept() {
+    for (values, name) in
+        [(json!({"secrets": {"url": "a"}}), "maint-notify"), (json!({"existingSecret": "own"}), "own")]
+    {
+        let objects = chart("maint", &values);
+        let pod = &objects["Deployment/maint/maint"]["spec"]["template"]["spec"];
+        assert_eq!(pod["volumes"][1]["secret"]["secretName"], name);
+        assert_eq!(pod["containers"][0]["volumeMounts"][1]["mountPath"], "/etc/maint/secrets");
+        let created = objects.get("Secret/maint/maint-notify").map(|secret| secret["data"].clone());
+        assert_eq!(created, (name == "maint-notify").then(|| json!({"url": "YQ=="})));
+        for (key, object) in &objects {
+            let is_kept = object["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep";
+            assert_eq!(is_kept, key.starts_with("CustomResourceDefinition/"), "{key}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn bad_values_are_rejected() {
+    let rows = [
+        (json!({"kurd": {"enabled": true}}), "kurd"),
+        (json!({"replicas": 0}), "replicas"),
+        (json!({"config": {"gates": {"gitops": false}}}), "gitops"),
+        (json!({"configToml": "mode ="}), "configToml is not valid TOML"),
+        (json!({"config": {"canary": {"enabled": true}}}), "set canary.enabled=true"),
+        (json!({"secrets": {"a": "b"}, "existingSecret": "own"}), "either secrets or existingSecret"),
+        (
+            json!({"actions": {"enabled": true, "namespace": "kube-system"}}),
+            "creates and deletes namespace kube-system",
+        ),
+    ];
+    for (values, expected) in rows {
+        let error = template("maint", &values).expect_err(expected);
+        assert!(error.contains(expected), "{error}");
+    }
+    let error = run("helm", &["template", "deploy/chart", "--kube-version=1.31.0"]).expect_err("no image");
+    assert!(error.contains("set image.repository"), "{error}");
+    run("helm", &["lint", "--strict", "deploy/chart", "--set=image.repository=maint"]).expect("no warning");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_flux_example_has_valid_values() {
+    let example = objects(&read_text(&root().join("deploy/flux/maint.yaml")));
+    let values = &example["HelmRelease/maint/maint"]["spec"]["values"];
+    assert_eq!(settings(&chart("maint", values), "maint").windows.len(), 1);
+}
