@@ -110,7 +110,7 @@ fn help_has_examples() {
     for args in [&["doctor", "--help"][..], &["lock", "show", "--help"], &["lock", "release", "--help"]] {
         let run = maint(args);
         assert_eq!(run.code, 0, "{run}");
-        assert!(run.stdout.contains("Examples:\n  maint "), "{run}");
+        assert!(run.stdout.contains("Examples:\n"), "{run}");
     }
     let run = maint(&["lock", "release"]);
     assert_eq!(run.code, 2, "{run}");

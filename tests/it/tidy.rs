@@ -119,10 +119,11 @@ fn uses(below: &str, pattern: &str, allowed: &[&str]) -> Vec<String> {
 /// Clippy forbids the print macros.
 #[test]
 fn all_output_is_sanitized_in_one_place() {
-    let streams = r"\bio::(\{.*)?\bstd(out|err)\b|\bTerm::|\.print(_long)?(_help)?\(\)|/dev/(tty|std(out|err))";
+    let streams = r"\bio::(\{.*)?\bstd(out|err)\b|\bconsole::|\.print(_long)?(_help)?\(\)|/dev/(tty|std(out|err))";
     assert!(!uses("src/cli", streams, &[]).is_empty(), "the pattern matches nothing");
     let mut found = uses("src", streams, &["src/cli/terminal.rs"]);
-    found.retain(|line| !line.contains(".is_terminal()"));
+    // The command of `maint run` is the user's own, and keeps its terminal.
+    found.retain(|line| !line.contains(".is_terminal()") && !line.contains("Stdio::from("));
     assert_none("write through src/cli/terminal.rs", &found);
 }
 

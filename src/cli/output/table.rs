@@ -42,8 +42,8 @@ fn fitted(rows: &[Vec<String>], limit: usize) -> String {
         let moved = row.iter().enumerate().skip(kept).filter(|(_, cell)| !["", "-"].contains(&cell.as_str()));
         let moved: Vec<String> = moved
             .map(|(column, cell)| match header.and_then(|header| header.get(column)) {
-                Some(title) => format!("{}: {cell}", title.to_lowercase()),
-                None => cell.clone(),
+                Some(title) if title != "MESSAGE" || kept + 1 < count => format!("{}: {cell}", title.to_lowercase()),
+                _ => cell.clone(),
             })
             .collect();
         if !moved.is_empty() && (index > 0 || header.is_none()) {
@@ -79,7 +79,7 @@ mod tests {
         let wrapped =
             "  NAME     AGE  MESSAGE\n  worker1  5m   one two three four five six seven\n                eight\n";
         assert_eq!(fitted(&rows, 50), wrapped);
-        let moved = "  NAME     AGE\n  worker1  5m\n      message: one two three four five\n      six seven eight\n";
+        let moved = "  NAME     AGE\n  worker1  5m\n      one two three four five six seven\n      eight\n";
         assert_eq!(fitted(&rows, 40), moved);
     }
 }
