@@ -188,7 +188,7 @@ enum Command {
     /// Pause all maintenance
     Halt(halt::Halt),
     /// Resume maintenance after a halt
-    Unhalt,
+    Unhalt(cluster::Requester),
     /// Exclude a node from maintenance
     Hold(hold::Hold),
     /// Remove the hold from a node
@@ -262,7 +262,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Report(report) => report.run(&cli.common).await,
         Command::Windows(windows) => windows.run(&cli.common).await,
         Command::Halt(halt) => halt.run(&cli.common).await,
-        Command::Unhalt => halt::unhalt(&cli.common).await,
+        Command::Unhalt(who) => halt::unhalt(who, &cli.common).await,
         Command::Hold(hold) => hold.run(&cli.common).await,
         Command::Release(release) => release.run(&cli.common).await,
         Command::Crds => crds::run(&cli.common),

@@ -27,7 +27,9 @@ pub use gate::names;
 pub use gate::{Moment, Policy, Strategy, Trigger, UnknownName};
 pub use lenient::Lenient;
 pub use next_step::{NextStep, next_steps};
-pub use owner::{Document, Halt, Hold, LastQuery, Owner, QueryOrigin, UnreadableDocument, VerifiedBoot, is_expired};
+pub use owner::{
+    Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
+};
 pub use phase::{Action, MessageKind, Outcome, Phase};
 pub use record::{Acceptance, CheckRecord, ReportKind};
 pub use remediation::{Remediation, SelfResolving};

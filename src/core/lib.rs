@@ -25,6 +25,7 @@ pub mod matrix;
 pub mod monitor;
 pub mod mutants;
 pub mod network;
+mod notification;
 pub mod plan;
 pub mod post_check;
 pub mod preview;

@@ -1,13 +1,15 @@
 //! The leader's checks between runs: automatic post-checks and the periodic sweep of the matrix. This module is pure.
 //!
 //! `causes` detects boots and API server restarts that need a post-check. `post_check` drives the report from running
-//! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths.
+//! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths, and
+//! `halts` announces a halt and its end.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
 
 mod boots;
 mod causes;
+mod halts;
 mod outages;
 mod post_check;
 mod reports;
@@ -112,7 +114,13 @@ impl MonitorState {
         let is_changed = |(report, status): &reports::Update| report.status.as_ref() != Some(status);
         let stamped = |(report, status)| (report, reports::stamp_status(status, input));
         let step = Step {
-            reports: checked.into_iter().chain(swept).filter(is_changed).map(stamped).collect(),
+            reports: checked
+                .into_iter()
+                .chain(swept)
+                .chain(halts::step(input))
+                .filter(is_changed)
+                .map(stamped)
+                .collect(),
             verified_boots,
             expired: reports::expired(input).cloned(),
             finding,

@@ -100,6 +100,7 @@ mutants! {
     ForgetsHistory, "forgets-history", "the timeline keeps only its last entries";
     ShowsSecrets, "shows-secrets", "delivery errors contain the receiver's URL";
     NeverReports, "never-reports", "no window report is created";
+    ReportsAllVerified, "reports-all-verified", "the window report counts every finished run as verified";
     WritesAllTheTime, "writes-all-the-time", "a Maintenance is reconciled continuously and written every time";
 }
 

@@ -63,6 +63,7 @@ mod incidents;
 mod kured_commit;
 mod labels;
 mod lock;
+mod notify;
 mod ownership;
 mod pending;
 mod persist;
@@ -77,6 +78,7 @@ mod settle;
 mod storage;
 mod transitions;
 mod verify;
+mod waited;
 
 use jiff::Timestamp;
 
@@ -86,6 +88,7 @@ use crate::config::Settings;
 use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
+use crate::notification::Severity;
 
 pub(crate) use annotated::unattended_action;
 pub use annotated::{ANNOTATED_SOURCES, AnnotationRequest, annotated_nodes, annotation_requests};
@@ -177,7 +180,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
         run.hold(
             Outcome::NotVerified.as_str(),
-            "critical",
+            Severity::Critical,
             "the node's boot ID is missing from the Maintenance status",
         );
         return run.finish();
@@ -199,6 +202,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
         run.keep_lock(node);
     }
     canary::clean_up(&mut run);
+    run.remind();
     run.finish()
 }
 

@@ -16,6 +16,7 @@ mod queries;
 mod since;
 #[cfg(test)]
 mod tests;
+mod windows;
 
 use std::collections::BTreeMap;
 
@@ -30,6 +31,7 @@ pub use observed::{ObservedGate, ObservedServers, ObservedState};
 pub use published::{Published, VERSION};
 pub use queries::QueryResults;
 pub use since::{FindingTimes, fill_since_from_request};
+pub use windows::{record_windows, windows_since};
 
 /// Minimum interval, in seconds, between writes that only update the time of the last healthy matrix.
 const MATRIX_REFRESH_SECONDS: i64 = 600;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use http::Method;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
-use maint_core::api::{Acceptance, LastQuery, names};
+use maint_core::api::{Acceptance, LastQuery, Unhalt, names};
 use maint_core::plan::{LockChange, SetLock};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -189,6 +189,18 @@ impl<C: Calls> Requests<C> {
                     .await
                     .map(drop)
             }
+            other => other.map(drop),
+        }
+    }
+
+    /// Removes the halt and records who did, for the notification.
+    pub async fn unhalt(&self, unhalt: &Unhalt) -> Result<(), WriteError> {
+        let (namespace, name) = (&self.namespace, names::CONTROL_CONFIG_MAP);
+        let path = format!("/api/v1/namespaces/{namespace}/configmaps/{name}?fieldManager=maint-cli");
+        let patch =
+            json!({"data": {names::CONTROL_HALT_KEY: null, names::CONTROL_UNHALT_KEY: json!(unhalt).to_string()}});
+        match self.call(Method::PATCH, &path, BodyFormat::Merge, patch).await {
+            Err(WriteError::NotFound(_)) => Ok(()),
             other => other.map(drop),
         }
     }

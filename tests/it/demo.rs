@@ -21,14 +21,14 @@ fn prints_the_full_timeline() {
         "Draining: cordoned; evicting pods",
         "kured n1  Triggering reboot for node n1",
         "maint n1  Held: API server n2 has no session to n1's agent",
-        "message   n1 is HELD (KubeletUnreachable)",
+        "message   n1 is held: it failed verification",
         "maint resume n1-",
         "restarts k3s on n1",
         "maint n1  Uncordoning: verified: matrix 9/9",
         "maint n1  Succeeded: boot",
         "kured n3  Triggering reboot for node n3",
         "maint n3  Succeeded: boot",
-        "2 nodes maintained and verified (n1, n3); 1 node waiting (n2)",
+        "window report: n1, n3 verified; n2 waiting",
     ] {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place: {run}")).1;
     }

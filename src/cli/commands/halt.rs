@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Document as _, Halt as HaltDocument, Phase, SourceId, is_expired, names};
+use maint_core::api::{Document as _, Halt as HaltDocument, Phase, SourceId, Unhalt, is_expired, names};
 use maint_core::facts::Observation;
 use maint_core::jiff::Timestamp;
 use serde_json::json;
@@ -52,7 +52,7 @@ impl Halt {
         let until = self.until.map(|until| until.instant(since)).transpose().map_err(Failure::usage)?;
         let before = current_halt(&session).await;
         let halt = HaltDocument { by, reason: self.reason.clone(), since, until };
-        write(&session, Some(&halt)).await?;
+        write(&session, &halt).await?;
         if let HaltState::Halt(old) = before {
             terminal::stderr(&format!("replaced the halt set by {} at {}: {}\n", old.by, old.since, old.reason))?;
         }
@@ -74,10 +74,12 @@ impl Halt {
 
 /// Runs `maint unhalt`.
 /// Fails if the API server rejects the write.
-pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
+pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
+    let by = who.name()?;
     let session = Session::open_for_writes(common).await?;
     let before = current_halt(&session).await;
-    write(&session, None).await?;
+    let unhalt = Unhalt { by, at: session.now() };
+    session.requests.unhalt(&unhalt).await.map_err(|error| explain(error, Permission::HALT))?;
     let (was, text) = match before {
         HaltState::None => (None, "maintenance was not halted\n".to_owned()),
         HaltState::Halt(halt) => {
@@ -96,9 +98,9 @@ pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-async fn write(session: &Session, halt: Option<&HaltDocument>) -> anyhow::Result<()> {
-    let document = halt.map(serde_json::to_value).transpose()?;
-    session.requests.halt(document.as_ref()).await.map_err(|error| match error {
+async fn write(session: &Session, halt: &HaltDocument) -> anyhow::Result<()> {
+    let document = serde_json::to_value(halt)?;
+    session.requests.halt(Some(&document)).await.map_err(|error| match error {
         // A missing ConfigMap is created, so NotFound refers to the namespace.
         maint_engine::execute::WriteError::NotFound(detail) => anyhow::anyhow!(
             "namespace {} does not exist: {detail}\n  hint: specify maint's namespace with -n NAME",

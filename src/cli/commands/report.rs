@@ -15,7 +15,7 @@ const MAX_NAMES_IN_ERROR: usize = 10;
 /// Arguments of `report`.
 #[derive(Debug, Args)]
 pub struct Report {
-    /// Name of the report, or `post-check` or `sweep` for the latest of that kind [default: the latest window report]
+    /// Name of the report, or `post-check`, `sweep` or `halt` for the latest of that kind [default: the latest window report]
     name: Option<String>,
     /// Allow runs to start although this post-check has not passed, until the next post-check starts; all gates still
     /// apply

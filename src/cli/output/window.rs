@@ -79,6 +79,9 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     }
     runs(&mut text, status);
     skipped(&mut text, status, now);
+    if !status.next_window_at.is_empty() {
+        let _ = writeln!(text, "\nnext window: {}", sanitize(status.next_window_at.as_str()));
+    }
     details::notifications(&mut text, &status.outbox);
     text
 }
@@ -90,6 +93,7 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
         .map(|run| {
             let result =
                 if run.outcome.is_empty() { run.phase.to_string() } else { format!("{} ({})", run.phase, run.outcome) };
+            let result = if run.was_held { format!("{result}, was held") } else { result };
             vec![
                 sanitize(&run.node),
                 sanitize(&result),
@@ -163,6 +167,7 @@ mod tests {
                 outcome: "KubeletUnreachable".into(),
                 message: "worker1 -> worker2 is broken\u{1b}[31m".into(),
                 seconds: 900,
+                was_held: false,
                 dns: Some(crate::cli::output::testing::dns_outage()),
             }],
             skipped: vec![SkippedNode {
@@ -174,6 +179,7 @@ mod tests {
                 message: "volume pvc-1 is rebuilding".into(),
                 blocked_since: "2026-11-30T01:00:00Z".into(),
                 would_have_started: false,
+                needs_action: false,
             }],
             backlog: 3,
             ..MaintenanceReportStatus::default()

@@ -34,12 +34,16 @@ pub const ANNOTATION_ASKED: &str = "maint.dev/asked";
 pub const CONTROL_CONFIG_MAP: &str = "maint-control";
 /// ConfigMap written by the leader: the expected API servers, the last healthy matrix and the start times of findings.
 pub const STATE_CONFIG_MAP: &str = "maint-state";
+/// Key of the document {by, at} of the last `maint unhalt` in [`CONTROL_CONFIG_MAP`].
+pub const CONTROL_UNHALT_KEY: &str = "unhalt";
 /// Key of the halt document {by, reason, since, until} in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_HALT_KEY: &str = "halt";
 /// Key of the list of expected API servers in [`STATE_CONFIG_MAP`].
 pub const STATE_API_SERVERS_KEY: &str = "api-servers";
 /// Key in [`STATE_CONFIG_MAP`] for the term of the leader that last wrote it.
 pub const STATE_TERM_KEY: &str = "term";
+/// Key in [`STATE_CONFIG_MAP`] for the time since which the configured windows have been in effect: {digest, since}.
+pub const STATE_WINDOWS_KEY: &str = "windows";
 /// Key in [`STATE_CONFIG_MAP`] for the last full sweep that passed: {at, servers, nodes, line}.
 pub const STATE_MATRIX_KEY: &str = "last-green-matrix";
 /// Key in [`STATE_CONFIG_MAP`] for the start times of cluster-wide findings: a list of {gate, reason, object, since}.

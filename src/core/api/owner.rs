@@ -57,6 +57,16 @@ pub struct Halt {
     pub until: Option<Timestamp>,
 }
 
+/// Key `unhalt` of ConfigMap `maint-control`: who last ran `maint unhalt`. It is used only for the notification.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Unhalt {
+    /// The user who removed the halt.
+    pub by: String,
+    /// When the halt was removed.
+    pub at: Timestamp,
+}
+
 /// Maintenance annotation `maint.dev/asked`: kured's last recorded query for the node. Any replica writes it, at most
 /// every ten minutes and once for each new `epoch`.
 ///
@@ -161,6 +171,10 @@ impl Document for VerifiedBoot {
 
 impl Document for Halt {
     const KIND: &'static str = "halt";
+}
+
+impl Document for Unhalt {
+    const KIND: &'static str = "unhalt";
 }
 
 impl Document for LastQuery {

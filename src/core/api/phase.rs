@@ -137,6 +137,8 @@ names! {
         Matrix = "matrix",
         /// Something failed during a run that continues: the API, another node, or kured.
         Incident = "incident",
+        /// A halt started or ended.
+        Halt = "halt",
     }
 }
 

@@ -23,7 +23,7 @@ pub use dns::{DnsEvent, DnsRecord};
 pub use incident::{Incident, IncidentKind};
 pub use outbox::{Content, OutboxEntry, PendingDelivery};
 pub use report::{
-    MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WindowSpan,
+    MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitRecord, WindowSpan,
 };
 
 /// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
@@ -177,6 +177,9 @@ pub struct MaintenanceStatus {
     /// The window in which an unattended run started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowRecord>,
+    /// What kept a pending unattended request from starting in the latest window.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waited: Option<WaitRecord>,
     /// When the current phase started, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step_started_at: Option<Time>,

@@ -14,11 +14,19 @@ pub struct MonitorSettings {
     pub look_seconds: i64,
     /// Minimum seconds between sweeps while the matrix is unchanged. 0 disables sweeps.
     pub sweep_seconds: i64,
+    /// Seconds until the first reminder of a critical problem that needs the user. 0 disables all reminders.
+    pub reminder_seconds: i64,
 }
 
 impl Default for MonitorSettings {
     fn default() -> Self {
-        Self { post_check: true, post_check_timeout_seconds: 600, look_seconds: 60, sweep_seconds: 300 }
+        Self {
+            post_check: true,
+            post_check_timeout_seconds: 600,
+            look_seconds: 60,
+            sweep_seconds: 300,
+            reminder_seconds: 14_400,
+        }
     }
 }
 

@@ -73,6 +73,7 @@ pub(super) const RULES: &[Rule] = &[
                 ("post_check_timeout_seconds", s.monitor.post_check_timeout_seconds, 1),
                 ("look_seconds", s.monitor.look_seconds, 1),
                 ("sweep_seconds", s.monitor.sweep_seconds, 0),
+                ("reminder_seconds", s.monitor.reminder_seconds, 0),
             ];
             let invalid = times.into_iter().filter(|(_, value, min)| !(*min..=MAX_TIMEOUT).contains(value));
             invalid

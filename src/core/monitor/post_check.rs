@@ -7,9 +7,10 @@ use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, sweep};
-use crate::api::record::{EvidenceRecord, FindingRecord, RemediationRecord};
+use crate::api::record::{EvidenceRecord, FindingRecord, OutboxEntry, RemediationRecord};
 use crate::api::{CheckRecord, GateId, MessageKind, Policy, ReportKind, SelfResolving, Time, Verdict, after};
 use crate::gates::nodes::is_ignored;
+use crate::notification::{self, Notification, Severity};
 use crate::post_check::{CheckEntry, PostCheck, PostCheckInput, examine};
 
 /// Maximum evidence entries that a report stores per finding.
@@ -36,7 +37,23 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
         before => start(input, causes, &mut update, before),
     };
     update.1.check = Some(check);
+    notify_acceptance(input, &mut update);
     Some(update)
+}
+
+/// Resolves the failure of a post-check that a user has accepted.
+fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
+    let needs_action = |entry: &OutboxEntry| entry.content.as_ref().is_none_or(|content| content.needs_action);
+    // A new round is not covered, although the report as read still has the accepted one.
+    let round = update.1.check.as_ref().map(|check| check.round);
+    if let Some(accepted) = acceptance(&update.0).filter(|accepted| Some(accepted.round) == round)
+        && notification::open(&update.1.outbox).any(needs_action)
+    {
+        let accepted = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check was accepted")
+            .line(format!("accepted by {}: {}", accepted.by, accepted.reason))
+            .line("it has not passed, but it no longer blocks runs");
+        reports::queue(update, accepted, input);
+    }
 }
 
 /// Records the boots to verify. Only later polls are evaluated, so that all their observations are newer than those
@@ -98,7 +115,12 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, hea
     update.1.message = format!("post-check ({}): all checks passed for {period}{paths}", check.cause);
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.1.outbox.is_empty() {
-        reports::notify(update, (MessageKind::PostCheck, "info"), &[], input);
+        let had_failed = !update.1.outbox.is_empty();
+        let passed = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check passed")
+            .lines(had_failed.then(|| "resolved: the post-check had failed".to_owned()))
+            .line(format!("trigger: {}", check.cause))
+            .line(format!("all checks passed for {period}{paths}"));
+        reports::queue(update, passed, input);
     }
     None
 }
@@ -134,12 +156,19 @@ fn handle_failure(
     let meanwhile = if blocks_runs { ", and no run will start" } else { "" };
     update.1.verdict = verdict.to_string();
     update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
-    if !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason)) {
+    let is_new = !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason));
+    if is_new {
         check.told = failures.iter().map(|failure| failure.reason.clone()).collect();
         check.told.extend(sweep::broken_paths(input));
-        let severity = if blocks_runs && verdict == Verdict::Blocked { "critical" } else { "warning" };
-        reports::notify(update, (MessageKind::PostCheck, severity), &failures, input);
     }
+    let severity = if blocks_runs && verdict == Verdict::Blocked { Severity::Critical } else { Severity::Warning };
+    let gate = failures.first().map_or("", |failure| failure.gate.as_str());
+    let failed = Notification::new(MessageKind::PostCheck, severity, format!("post-check {how}: {gate}"))
+        .line(format!("trigger: {}", check.cause))
+        .line(format!("maint restarted nothing{meanwhile}"))
+        .needs_action(acceptance(&update.0).is_none());
+    let failed = reports::with_failures(failed, update, &failures);
+    reports::notify_failure(update, failed, is_new, input);
 }
 
 fn to_finding_record(line: &CheckEntry) -> FindingRecord {

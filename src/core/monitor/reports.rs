@@ -1,27 +1,27 @@
 //! The lifecycle of the monitor's reports: creation, notification, clearing and expiry.
 
+use jiff::Timestamp;
+
 use super::Input;
 use crate::api::record::{
     FindingRecord, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
 };
-use crate::api::{Acceptance, MessageKind, ReportKind, Time, Verdict, after};
-use crate::text::sanitize;
+use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
+use crate::notification::{self, Notification};
 
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
-/// Maximum failure notifications per report. The recovery notification is always sent.
+/// Maximum failure notifications per report. Reminders and the recovery notification are always sent.
 const MAX_FAILURE_NOTIFICATIONS: usize = 20;
 /// Maximum failures listed in one notification.
 const MAX_LINES: usize = 3;
-/// Maximum characters per listed failure.
-const MAX_LINE_LENGTH: usize = 600;
 
 /// A report as read, and its desired status.
 pub(super) type Update = (MaintenanceReport, MaintenanceReportStatus);
 
 /// Whether the monitor writes this kind of report.
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
-    matches!(report.spec.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))
+    matches!(report.spec.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep | ReportKind::Halt))
 }
 
 /// The report's verdict, or `None` while it is running. An unrecognized value counts as unknown.
@@ -48,11 +48,17 @@ pub(super) fn is_failed(status: &MaintenanceReportStatus) -> bool {
     !status.verdict.is_empty() && status.verdict != Verdict::Clear.as_str()
 }
 
+pub(super) fn name(kind: ReportKind, at: Timestamp) -> String {
+    format!("{kind}-{}", at.strftime("%Y%m%d-%H%M%S"))
+}
+
 /// The open report of a kind, or a new one.
 pub(super) fn open_or_new(input: &Input<'_>, kind: ReportKind) -> Update {
     let report = open(input.reports, kind).cloned().unwrap_or_else(|| {
-        let name = format!("{kind}-{}", input.now.strftime("%Y%m%d-%H%M%S"));
-        MaintenanceReport::new(&name, MaintenanceReportSpec { kind: kind.to_string(), ..Default::default() })
+        MaintenanceReport::new(
+            &name(kind, input.now),
+            MaintenanceReportSpec { kind: kind.to_string(), ..Default::default() },
+        )
     });
     let status = report.status.clone().unwrap_or_default();
     (report, status)
@@ -71,40 +77,43 @@ pub(super) fn same_findings(old: &[FindingRecord], new: &[FindingRecord]) -> boo
     old.iter().map(key).eq(new.iter().map(key))
 }
 
-/// Queues a notification with the verdict and the most severe failures, in the same write as the status change.
-pub(super) fn notify(
-    (report, status): &mut Update,
-    (kind, severity): (MessageKind, &str),
-    failures: &[&FindingRecord],
-    input: &Input<'_>,
-) {
-    if is_failed(status) && status.outbox.len() >= MAX_FAILURE_NOTIFICATIONS {
-        return;
+/// Queues a notification in the same write as the status change. It replaces the report's earlier notifications.
+pub(super) fn queue((report, status): &mut Update, new: Notification, input: &Input<'_>) {
+    let owner = report.metadata.uid.as_deref().or(report.metadata.name.as_deref()).unwrap_or_default();
+    new.resolves(notification::open(&status.outbox)).queue(&mut status.outbox, owner, input.now);
+}
+
+/// Adds the most severe failures and the command for the details.
+pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingRecord]) -> Notification {
+    let name = update.0.metadata.name.as_deref().unwrap_or_default();
+    let line = |failure: &&FindingRecord| format!("{}: {}", failure.reason, failure.message);
+    new.lines(failures.iter().take(MAX_LINES).map(line))
+        .lines((failures.len() > MAX_LINES).then(|| format!("and {} more", failures.len() - MAX_LINES)))
+        .reason(failures.first().map(|failure| failure.reason.as_str()).unwrap_or_default())
+        .next_step(NextStep::optional("Details", format!("maint report {name}")))
+}
+
+/// Queues `failure` if it is new, or as a reminder if it needs the user and one is due.
+pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new: bool, input: &Input<'_>) {
+    let outbox = &update.1.outbox;
+    if is_new && outbox.iter().filter(|entry| !notification::is_reminder(entry)).count() < MAX_FAILURE_NOTIFICATIONS {
+        return queue(update, failure, input);
     }
-    let name = report.metadata.name.as_deref().unwrap_or_default();
-    let line = |failure: &&FindingRecord| {
-        let message = crate::text::shorten(&failure.message, MAX_LINE_LENGTH);
-        format!("- {} (maint explain {})", sanitize(&message), failure.reason)
-    };
-    let mut lines = vec![sanitize(&status.message)];
-    lines.extend(failures.iter().take(MAX_LINES).map(line));
-    lines.extend((failures.len() > MAX_LINES).then(|| format!("- and {} more", failures.len() - MAX_LINES)));
-    lines.push(format!("maint report {name}"));
-    status.outbox.push(OutboxEntry {
-        id: format!("{}/{}/{kind}", report.metadata.uid.as_deref().unwrap_or(name), status.outbox.len()),
-        kind: kind.to_string(),
-        severity: severity.to_owned(),
-        text: lines.join("\n"),
-        created_at: Time::from(input.now),
-        ..OutboxEntry::default()
+    let created = update.0.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
+    let is_due = notification::open(outbox).next_back().is_some_and(|last| {
+        let first = notification::first_reminder_seconds(last, input.settings);
+        notification::is_reminder_due(last, created, first, input.now)
     });
+    if is_due && failure.content.needs_action {
+        queue(update, failure.reminder(created, input.now), input);
+    }
 }
 
 /// The oldest clear report beyond the retention limit, unless one of its notifications may still be delivered.
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
     let is_expired =
         |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
-    [ReportKind::PostCheck, ReportKind::Sweep].into_iter().find_map(|kind| {
+    [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Halt].into_iter().find_map(|kind| {
         let mut clear: Vec<_> =
             of_kind(input.reports, kind).filter(|one| verdict_of(one) == Some(Verdict::Clear)).collect();
         clear.sort_by_key(|report| &report.metadata.creation_timestamp);

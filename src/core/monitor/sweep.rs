@@ -17,6 +17,7 @@ use crate::facts::Observation;
 use crate::gates::{NO_NODE, nodes};
 use crate::matrix::diagnosis::{Context, ObservedCell, Problem, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
+use crate::notification::{Notification, Severity};
 use crate::post_check::{evaluate_at_settle, some_of};
 
 /// Maximum number of paths that a report tracks. Further broken paths cause no notification.
@@ -172,9 +173,10 @@ fn broken_update(input: &Input<'_>, cells: &[&Cell], left: Vec<String>, new_path
     check.told = new_paths.iter().cloned().chain(left).collect();
     update.1.message =
         format!("paths from API server to kubelet broke while the nodes were Ready: {}", format_paths(&check.told));
-    if !new_paths.is_empty() {
-        reports::notify(&mut update, (MessageKind::Matrix, "warning"), &findings.iter().collect::<Vec<_>>(), input);
-    }
+    let headline = format!("{} to a kubelet broke", crate::text::count(check.told.len(), "path"));
+    let broken = Notification::new(MessageKind::Matrix, Severity::Warning, headline).line(update.1.message.clone());
+    let broken = reports::with_failures(broken.needs_action(true), &update, &findings.iter().collect::<Vec<_>>());
+    reports::notify_failure(&mut update, broken, !new_paths.is_empty(), input);
     if !reports::same_findings(&check.findings, &findings) {
         check.findings = findings;
     }
@@ -189,7 +191,9 @@ fn recovered_update(input: &Input<'_>, reported: &[String]) -> Update {
     update.1.message = "paths from API server to kubelet recovered".to_owned();
     if !reported.is_empty() {
         update.1.message = format!("{}: {}", update.1.message, format_paths(reported));
-        reports::notify(&mut update, (MessageKind::Matrix, "info"), &[], input);
+        let recovered = Notification::new(MessageKind::Matrix, Severity::Info, "the paths to the kubelets recovered")
+            .line(format!("resolved: {}", update.1.message));
+        reports::queue(&mut update, recovered, input);
     }
     update
 }

@@ -64,6 +64,7 @@ impl Leader {
         (self.memory, self.seconds) = (memory, self.seconds + 1);
         for (mut report, status) in step.reports.clone() {
             (report.metadata.uid, report.status) = (Some("uid".to_owned()), Some(status));
+            report.metadata.creation_timestamp.get_or_insert(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(now));
             self.reports.retain(|other| other.metadata.name != report.metadata.name);
             self.reports.push(report);
         }
@@ -88,6 +89,18 @@ impl Leader {
             .flat_map(|one| &one.outbox)
             .map(|one| one.text.as_str())
             .collect()
+    }
+
+    /// The severities of the notifications that are not resolved.
+    fn open(&self) -> Vec<&str> {
+        let statuses = self.reports.iter().flat_map(|report| &report.status);
+        statuses.flat_map(|one| crate::notification::open(&one.outbox)).map(|one| one.severity.as_str()).collect()
+    }
+
+    fn set_control(&mut self, data: &Value) {
+        let namespace = Settings::default().namespace;
+        *self.world.of(SourceId::ConfigMaps) =
+            vec![json!({"metadata": {"name": "maint-control", "namespace": namespace}, "data": data})];
     }
 
     fn cause(&self) -> &str {
@@ -231,8 +244,9 @@ fn acceptance_covers_only_the_current_round() {
     leader.boots("worker3");
     assert_eq!(
         (leader.poll_times(3, BROKEN_PATH).as_str(), leader.control(), leader.notifications().len()),
-        ("rrb", Status::Block, 2)
+        ("rrb", Status::Block, 3)
     );
+    assert!(leader.notifications()[1].starts_with("post-check was accepted\n- accepted by ops"));
 }
 
 #[test]
@@ -319,4 +333,55 @@ fn repeated_probe_result_does_not_count_as_stable() {
     let mut leader = Leader::new();
     leader.boots("worker2");
     assert_eq!(leader.poll_times(6, |case| by_log(case, 1)) + &leader.poll_times(1, |case| by_log(case, 5)), "rrrrrrc");
+}
+
+#[test]
+fn failed_post_check_is_repeated_until_it_passes() {
+    const SOON: fn(&mut Case) = |case| {
+        BROKEN_PATH(case);
+        case.settings.monitor.reminder_seconds = 3;
+    };
+    let mut leader = Leader::new();
+    leader.boots("worker2");
+    assert_eq!((leader.poll_times(7, SOON).as_str(), leader.open()), ("rrbbbbb", vec!["critical"]));
+    let [_, reminder] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
+    assert!(reminder.starts_with("post-check failed: kubelet-reachability (reminder)\nAction needed"), "{reminder}");
+    assert_eq!((leader.poll_times(3, HEALTHY).as_str(), leader.open().len()), ("bbc", 0));
+}
+
+#[test]
+fn halt_and_unhalt_are_announced_once_across_leaders() {
+    let halt = json!({"by": "anna", "reason": "disk swap", "since": ago(60)}).to_string();
+    let unhalt = |seconds_ago| json!({"unhalt": json!({"by": "bert", "at": ago(seconds_ago)}).to_string()});
+    let expired = json!({"by": "anna", "reason": "disk swap", "since": ago(60), "until": ago(1)}).to_string();
+    let rows = [
+        (unhalt(0), "bert removed the halt"),
+        (unhalt(600), "the halt was removed"),
+        (json!({"halt": expired}), "the halt expired"),
+    ];
+    for (end, how) in rows {
+        let mut leader = Leader::new();
+        for (data, open) in [(json!({"halt": halt}), 1), (end, 0)] {
+            leader.set_control(&data);
+            leader.poll_times(2, HEALTHY);
+            leader.memory = MonitorState::default();
+            leader.poll_times(1, |case| case.facts.config_maps = Observation::NotAsked);
+            leader.poll_times(1, HEALTHY);
+            assert_eq!(leader.open().len(), open);
+        }
+        let [halted, resumed] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
+        assert!(halted.starts_with("maintenance is halted\n- halted by anna: disk swap"), "{halted}");
+        assert!(resumed.starts_with(&format!("maintenance is no longer halted\n- {how}\n")), "{resumed}");
+    }
+}
+
+#[test]
+fn halt_is_announced_after_a_crash_between_its_writes() {
+    let mut leader = Leader::new();
+    leader.set_control(&json!({"halt": "yes"}));
+    leader.poll();
+    leader.reports[0].status = None;
+    leader.poll_times(2, HEALTHY);
+    let [text] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
+    assert!(text.contains("Action needed\n- the halt is not a valid halt document"), "{text}");
 }

@@ -11,6 +11,7 @@ use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, closing, kured_commit};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::Node;
+use crate::notification::Severity;
 
 /// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 pub(super) const LATE_CREATE_SECONDS: i64 = 60;
@@ -33,7 +34,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     // Close the grant before the rollback. This also runs under a halt, because it does not change the node.
     if !closing::is_closed(run, node) {
         let what = run.status.message.clone();
-        run.notify_if_closing_is_slow(MessageKind::Held, "critical", &what);
+        run.notify_if_closing_is_slow(MessageKind::Held, Severity::Critical, &what);
         return;
     }
     if is_paused_by_halt(run) {

@@ -7,7 +7,7 @@ use super::storage::{self, Recheck};
 use super::{Effect, closing, failure, grant, kured_commit, preflight};
 use crate::api::record::Intent;
 use crate::api::{
-    Action, Finding, GateId, Lenient, MessageKind, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
+    Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
 };
 use crate::facts::Node;
 use crate::gates::recovery;
@@ -201,13 +201,8 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
             run.note(format!("gates passed: the action may start on boot {}", node.boot_id));
             if external && !run.input.record.spec.command_waits {
                 // The operator may act at any time after this notification.
-                let text = format!(
-                    "GO: perform the maintenance on {} now, then run: maint done {}",
-                    run.node_name(),
-                    run.name()
-                );
-                run.notify(MessageKind::Go, "info", text);
-                return commit(run, "the operator was notified to proceed");
+                commit(run, "the operator was notified to proceed");
+                return run.notify_go();
             }
         }
         run.requeue_in(if external { POLL_SECONDS.min(run.settings().go_seconds / 3) } else { 0 });

@@ -11,6 +11,7 @@ use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::{CanaryRecord, CanaryResult};
 use crate::api::{Phase, Reason, Time, after, names};
 use crate::facts::{CanaryPod, Item, Node, Source};
+use crate::notification::Severity;
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
@@ -66,7 +67,7 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
         Some(canary) if canary.ended_at.is_none() => {}
         Some(canary) if canary.reason == Reason::Passed.as_str() => return true,
         Some(canary) => {
-            run.hold(&canary.reason, "critical", canary.message);
+            run.hold(&canary.reason, Severity::Critical, canary.message);
             return false;
         }
     }

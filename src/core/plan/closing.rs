@@ -6,19 +6,21 @@
 
 use super::grant::process_id;
 use super::lock::{LOCK_HINT, Released};
+use super::notify::SLOW_CLOSING;
 use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::WithdrawnGrant;
 use crate::api::{MessageKind, QueryOrigin, Time, after};
 use crate::facts::Node;
 use crate::kured::LockLocations;
 use crate::mutant;
+use crate::notification::{Notification, Severity};
 
 /// How long maint must have held the lock before a query counts that did not come from kured's address.
 const FOREIGN_QUERY_DELAY_SECONDS: i64 = 15 * 60;
 
 impl Run<'_> {
     /// Notifies once if a withdrawn grant is not closed, or not known to be spent, within the hand-over timeout.
-    pub(super) fn notify_if_closing_is_slow(&mut self, kind: MessageKind, severity: &str, what: &str) {
+    pub(super) fn notify_if_closing_is_slow(&mut self, kind: MessageKind, severity: Severity, what: &str) {
         let limit = self.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
         let since = self.status.step_started_at.as_ref().and_then(Time::instant);
         let late = since.is_none_or(|since| self.input.now >= after(since, limit));
@@ -26,8 +28,21 @@ impl Run<'_> {
             format!("kured could still act on its grant {} after it was withdrawn", crate::text::duration(limit));
         if late && !self.status.warnings.contains(&warning) {
             self.warn(warning);
-            let text = format!("{}: {what}. Details: maint show {}", self.node_name(), self.name());
-            self.notify(kind, severity, text);
+            let headline = format!("{} blocks all runs: kured's grant is still open", self.node_name());
+            let slow = Notification::new(kind, severity, headline).clauses(what).reason(SLOW_CLOSING);
+            self.notify(slow.needs_action(true).command(self.show_command()));
+        }
+    }
+
+    /// Resolves the notification that a finished run still held kured's lock.
+    pub(super) fn notify_lock_released(&mut self) {
+        let open = self.open_for(MessageKind::BackedOut, SLOW_CLOSING);
+        if !open.is_empty() {
+            let headline = format!("{} no longer blocks other runs", self.node_name());
+            let released = Notification::new(MessageKind::BackedOut, Severity::Info, headline);
+            self.notify(
+                released.line("resolved: the grant is closed, and maint released kured's lock").resolves(&open),
+            );
         }
     }
 

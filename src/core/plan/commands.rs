@@ -5,7 +5,7 @@
 
 use super::run::Run;
 use crate::api::record::OperatorCommand;
-use crate::api::{Action, Document, Halt, Hold, MessageKind, Phase, is_expired, names};
+use crate::api::{Action, Document, Halt, Hold, Phase, is_expired, names};
 use crate::facts::{ConfigMap, Item, Node, Source};
 use crate::mutant;
 
@@ -138,13 +138,7 @@ impl Run<'_> {
     fn notify_operator_of_cancel(&mut self, phase: Phase, by: &str) {
         let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.record.spec.command_waits;
         if by_operator && phase == Phase::Returning {
-            let text = format!(
-                "{by} cancelled the run after the GO: do not start the maintenance on {}; if you already have, \
-                 run: maint done {}",
-                self.node_name(),
-                self.name()
-            );
-            self.notify(MessageKind::Go, "warning", text);
+            self.notify_go_cancelled(by);
         }
     }
 

@@ -5,6 +5,7 @@ use super::{Effect, kured_commit};
 use crate::api::record::{ActionFailure, Maintenance};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::{Cause, Diagnosis, Node, Pod};
+use crate::notification::{Notification, Severity};
 use crate::text::tail;
 
 /// Maximum characters of output in the status.
@@ -117,11 +118,11 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
     }
     if !run.status.reboots || !may_be_caused_by_reboot(&failure) {
         run.warn(&why);
-        run.hold(Outcome::ActionFailed.as_str(), "critical", why);
+        run.hold(Outcome::ActionFailed.as_str(), Severity::Critical, why);
         return true;
     }
     if run.new_cancel().is_some_and(|cancel| cancel.accept) {
-        run.hold(Outcome::ActionFailed.as_str(), "warning", why);
+        run.hold(Outcome::ActionFailed.as_str(), Severity::Warning, why);
         return true;
     }
     if is_new {
@@ -136,13 +137,12 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
 
 fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     let (namespace, pod) = failure.pod.split_once('/').unwrap_or_default();
-    let text = format!(
-        "kured failed with {failure} instead of rebooting {}; see: kubectl -n {namespace} logs --previous {pod}",
-        run.node_name()
-    );
-    run.status.message = text.clone();
-    run.warn(&text);
-    run.notify(MessageKind::Incident, "warning", text);
+    let (node, logs) = (run.node_name(), format!("kubectl -n {namespace} logs --previous {pod}"));
+    let what = format!("kured failed with {failure} instead of rebooting {node}");
+    run.status.message = format!("{what}; see: {logs}");
+    run.warn(run.status.message.clone());
+    let headline = format!("{node} did not reboot: kured failed");
+    run.notify(Notification::new(MessageKind::Incident, Severity::Warning, headline).line(what).command(logs));
 }
 
 /// Whether `maint cancel --accept` ends a run that still waits for its reboot.

@@ -9,6 +9,7 @@ use crate::api::{Moment, Outcome, Phase};
 use crate::config::WhenHealed;
 use crate::facts::Node;
 use crate::mutant;
+use crate::notification::Severity;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -156,6 +157,6 @@ pub(super) fn hold_if_node_on_hold(run: &mut Run<'_>, node: &Node, what: &str) -
         }
     };
     settle::note_cordon(run, node);
-    run.hold(Outcome::NodeOnHold.as_str(), "warning", why);
+    run.hold(Outcome::NodeOnHold.as_str(), Severity::Warning, why);
     true
 }

@@ -6,12 +6,14 @@ use jiff::Timestamp;
 use super::persist::finding_of;
 use super::run::Run;
 use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
-use crate::api::{MessageKind, Phase, Time};
+use crate::api::{MessageKind, NextStep, Phase, Time};
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
 use crate::gates::{failed_servers, nodes, predicts_api_outage};
 use crate::matrix::Readiness;
+use crate::notification::{Notification, Severity};
+use crate::text::list;
 
 /// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;
@@ -24,6 +26,8 @@ pub(super) fn record(run: &mut Run<'_>, phase: Phase) {
     if phase.is_committed() {
         record_nodes(run);
         end_server_incidents(run);
+        notify_recovery(run, IncidentKind::NodeNotReady, "Ready");
+        notify_recovery(run, IncidentKind::ApiServerNotReady, "serving the API");
     }
 }
 
@@ -57,7 +61,9 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     run.status.green_since = None;
     run.warn(&text);
     if !expects_outage(&run.status) {
-        notify(run, "warning", &format!("{text} and is back"));
+        let headline = format!("{}: the Kubernetes API is back after an outage", run.node_name());
+        let back = Notification::new(MessageKind::Incident, Severity::Warning, headline).reason(kind.as_str());
+        run.notify(back.line(format!("resolved: {text}")).line("the run continues").command(run.show_command()));
     }
 }
 
@@ -85,7 +91,7 @@ fn record_nodes(run: &mut Run<'_>) {
     if !failed.is_empty() {
         let text = format!("{} became NotReady", failed.join(", "));
         run.warn(format!("{text} during the run"));
-        notify(run, "critical", &text);
+        notify_failure(run, IncidentKind::NodeNotReady, &text);
     }
 }
 
@@ -112,7 +118,7 @@ pub(super) fn record_servers(run: &mut Run<'_>) {
         });
         let text = format!("API server {} failed", server.name);
         run.warn(format!("{text} during the run"));
-        notify(run, "critical", &format!("{text}, and no other run will start until it is ready"));
+        notify_failure(run, IncidentKind::ApiServerNotReady, &text);
     }
 }
 
@@ -142,26 +148,42 @@ fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
     status.timeline.iter().find(|entry| entry.phase != Phase::Pending).map(|entry| &entry.at).and_then(Time::instant)
 }
 
-fn notify(run: &mut Run<'_>, severity: &str, what: &str) {
-    let text = format!("During the maintenance of {}, {what}. Details: maint show {}", run.node_name(), run.name());
-    run.notify(MessageKind::Incident, severity, text);
+fn notify_failure(run: &mut Run<'_>, kind: IncidentKind, what: &str) {
+    let node = run.node_name();
+    let failed =
+        Notification::new(MessageKind::Incident, Severity::Critical, format!("{what} during the run on {node}"))
+            .line(format!("the maintenance of {node} cannot be rolled back and continues"))
+            .line("no other run starts until the cluster has recovered")
+            .needs_action(true)
+            .reason(kind.as_str());
+    run.notify(failed.command("maint status"));
+}
+
+/// Resolves the notified failures of one kind once all of them have ended.
+fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind, state: &str) {
+    let open = run.open_for(MessageKind::Incident, kind.as_str());
+    let incidents = || run.status.incidents.iter().filter(|incident| incident.kind == kind.as_str());
+    if open.is_empty() || incidents().any(|incident| incident.ended_at.is_none()) {
+        return;
+    }
+    let verb = crate::text::plural(incidents().count(), "is", "are");
+    let headline = format!("{} {verb} {state} again", list(incidents().map(|incident| &incident.node), 3));
+    let recovered = Notification::new(MessageKind::Incident, Severity::Info, headline)
+        .line(format!("resolved: the failure during the maintenance of {}", run.node_name()))
+        .reason(kind.as_str());
+    run.notify(recovered.resolves(&open));
 }
 
 /// The notification for a leader that loses the API during this run. It cannot be queued in the status, so it is sent
 /// directly. `None` if the outage was expected.
 pub fn api_lost(record: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
     record.status.as_ref().filter(|status| !expects_outage(status))?;
-    Some(OutboxEntry {
-        id: format!("{}/api-lost-{}/{}", record.metadata.uid.as_ref()?, since.as_second(), MessageKind::Incident),
-        kind: MessageKind::Incident.to_string(),
-        severity: "critical".to_owned(),
-        text: format!(
-            "During the maintenance of {}, maint's leader lost the Kubernetes API at {}. The run continues when a replica \
-             reaches the API again. Check the control-plane nodes and etcd",
-            record.spec.node_name,
-            Time::from(since)
-        ),
-        created_at: Time::from(now),
-        ..OutboxEntry::default()
-    })
+    let id = format!("{}/api-lost-{}/{}", record.metadata.uid.as_ref()?, since.as_second(), MessageKind::Incident);
+    let headline = format!("{}: maint lost the Kubernetes API during the run", record.spec.node_name);
+    let lost = Notification::new(MessageKind::Incident, Severity::Critical, headline)
+        .line(format!("no API server has responded to the leader since {}", Time::from(since)))
+        .line("the run continues when a replica reaches the API again")
+        .reason(IncidentKind::ApiOutage.as_str())
+        .next_step(NextStep::required("Check the control-plane nodes and etcd", "kubectl get nodes"));
+    Some(lost.into_entry(id, now))
 }

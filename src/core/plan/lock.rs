@@ -9,6 +9,7 @@ use crate::api::{MessageKind, Phase, Time};
 use crate::facts::{DaemonSet, Node, Observation};
 use crate::kured::{LockLocation, LockLocations, find_locks, hold};
 use crate::mutant;
+use crate::notification::Severity;
 
 /// Command that shows who holds kured's lock.
 pub(super) const LOCK_HINT: &str = "see: maint lock show";
@@ -256,7 +257,7 @@ pub(super) fn may_end(run: &mut Run<'_>, node: Option<&Node>) -> bool {
         }
     };
     run.set_pending_cleanup(&what);
-    run.notify_if_closing_is_slow(MessageKind::BackedOut, "warning", &format!("no other run can start: {what}"));
+    run.notify_if_closing_is_slow(MessageKind::BackedOut, Severity::Warning, &what);
     run.requeue_in(POLL_SECONDS);
     false
 }

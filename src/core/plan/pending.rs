@@ -5,9 +5,9 @@ use jiff::SignedDuration;
 use super::persist::records_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, grant, kured_commit, queue, sentinel};
+use super::{Effect, grant, kured_commit, queue, sentinel, waited};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
-use crate::api::{Action, Lenient, MessageKind, Moment, Outcome, Phase, Strategy, Time, Trigger, UnknownName, after};
+use crate::api::{Action, Lenient, Moment, Outcome, Phase, Strategy, Time, Trigger, UnknownName, after};
 use crate::config::Scope;
 use crate::facts::Node;
 use crate::gates;
@@ -92,6 +92,9 @@ pub(super) fn step(run: &mut Run<'_>) {
     run.status.blocked_since = None;
     if let Some(why) = queue::wait_reason(run) {
         run.status.message = format!("{WAITS}{why}");
+        if let WindowState::Open(open) = windows_now(run) {
+            waited::record(run, &open, &why);
+        }
         return run.requeue_in(POLL_SECONDS);
     }
     match run.leader_position() {
@@ -177,7 +180,7 @@ fn wait_or_time_out(run: &mut Run<'_>, why: &str) {
             run.end(Phase::Cancelled, Outcome::StartTimeout.as_str(), text);
         }
         Trigger::Manual => run.requeue_in(POLL_SECONDS),
-        Trigger::Unattended => schedule_by_window(run),
+        Trigger::Unattended => schedule_by_window(run, why),
     }
 }
 
@@ -198,10 +201,13 @@ fn windows_now(run: &Run<'_>) -> WindowState {
 }
 
 /// Polls a blocked request slowly. Outside a window, also wakes when the next one opens.
-fn schedule_by_window(run: &mut Run<'_>) {
+fn schedule_by_window(run: &mut Run<'_>, why: &str) {
     // Assign directly, because the default poll interval is shorter.
     run.wake_at = match windows_now(run) {
-        WindowState::Open(_) => after(run.input.now, OPEN_WINDOW_POLL_SECONDS),
+        WindowState::Open(open) => {
+            waited::record(run, &open, why);
+            after(run.input.now, OPEN_WINDOW_POLL_SECONDS)
+        }
         WindowState::Closed(closed) => {
             let latest = after(run.input.now, CLOSED_WINDOW_POLL_SECONDS);
             closed.next.map_or(latest, |next| latest.min(next.starts_at))
@@ -222,6 +228,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         ..NodeRecord::default()
     });
     run.status.window = start_window(run);
+    run.status.waited = None;
     run.status.baseline = records_of(findings);
     run.store_overridden();
     if let Some((before, broken)) = run.matrix_line() {
@@ -237,15 +244,6 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         run.input.record.spec.action
     );
     run.enter(Phase::Cordoning, why);
-    let spec = &run.input.record.spec;
-    let by = if spec.requested_by.is_empty() { String::new() } else { format!(", requested by {}", spec.requested_by) };
-    let reason = spec.reason.trim_end_matches('.');
-    let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-    let (node, scope, strategy) = (run.node_name(), &spec.scope, run.strategy());
-    let text = format!(
-        "{node} is being maintained ({scope}, {strategy}){by}{reason}. To keep it cordoned afterwards: maint \
-         hold {node}"
-    );
-    run.notify(MessageKind::Started, "info", text);
+    run.notify_started();
     run.requeue_in(FAST_POLL_SECONDS);
 }

@@ -6,6 +6,7 @@ use super::{failure, held, kured_commit};
 use crate::api::{Action, Outcome, Phase};
 use crate::facts::Node;
 use crate::mutant;
+use crate::notification::Severity;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -32,7 +33,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     }
     if run.is_past_deadline() {
         let (outcome, why) = timeout_outcome(run, node);
-        return run.hold(outcome.as_str(), "critical", why);
+        return run.hold(outcome.as_str(), Severity::Critical, why);
     }
     run.requeue_in(FAST_POLL_SECONDS);
 }

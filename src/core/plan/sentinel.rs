@@ -12,6 +12,7 @@ use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::facts::{DaemonSet, Node, Pod};
 use crate::gates::is_action_pod;
 use crate::kured::{LockLocations, kured_container, sentinel_of};
+use crate::notification::{Notification, Severity};
 
 /// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 const LATE_CREATE_SECONDS: i64 = 60;
@@ -196,7 +197,9 @@ fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_
                     sentinel.path
                 );
                 run.warn(text.clone());
-                run.notify(MessageKind::BackedOut, "warning", text);
+                let headline = format!("{node} still has kured's sentinel file");
+                let left = Notification::new(MessageKind::BackedOut, Severity::Warning, headline).line(text);
+                run.notify(left.needs_action(true).command(run.show_command()));
             }
             let removed_at = Time::from(run.input.now);
             if let Some(sentinel) = run.kured_mut().sentinel.as_mut() {

@@ -8,6 +8,7 @@ use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
 use crate::facts::Node;
+use crate::notification::Severity;
 
 pub(super) fn uncordoning(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -88,7 +89,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
         }
         if run.is_past_deadline() {
             let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
-            return run.hold(Outcome::NotSettled.as_str(), "critical", why);
+            return run.hold(Outcome::NotSettled.as_str(), Severity::Critical, why);
         }
         return run.requeue_in(POLL_SECONDS);
     }

@@ -15,6 +15,7 @@ mod happy;
 mod incidents;
 mod kured;
 mod kured_flags;
+mod notifications;
 mod placement;
 mod properties;
 mod queue;

@@ -4,15 +4,15 @@ use super::Effect;
 use super::persist::record_of;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use super::{canary, lock, preflight, sentinel};
-use crate::api::record::{FindingRecord, OutboxEntry, TimelineEntry};
-use crate::api::{Action, Evidence, Finding, MessageKind, Outcome, Phase, Status, Time, after};
+use crate::api::record::{FindingRecord, TimelineEntry};
+use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, after};
 use crate::mutant;
+use crate::notification::Severity;
 
 /// Maximum lengths of the status lists. The oldest entries are dropped first.
 const MAX_TIMELINE: usize = 60;
 const MAX_FINDINGS: usize = 8;
 const MAX_WARNINGS: usize = 20;
-const MAX_OUTBOX: usize = 40;
 
 impl Run<'_> {
     pub(super) fn emit(&mut self, effect: Effect) {
@@ -124,27 +124,6 @@ impl Run<'_> {
         }
     }
 
-    /// Queues a notification in the same write as the change that it reports.
-    pub(super) fn notify(&mut self, kind: MessageKind, severity: &str, text: String) {
-        // Continue from the highest number even if entries were dropped, because receivers deduplicate by ID.
-        let number = |entry: &OutboxEntry| entry.id.split('/').nth(1).and_then(|number| number.parse::<u64>().ok());
-        let next = self.status.outbox.iter().filter_map(number).max().map_or(0, |last| last.saturating_add(1));
-        mutant!(ReusesNotificationIds => let next = 0);
-        let id = format!("{}/{next}/{kind}", self.uid());
-        let surplus = (self.status.outbox.len() + 1).saturating_sub(MAX_OUTBOX);
-        self.status.outbox.drain(..surplus);
-        mutant!(SkipsOutbox => return);
-        mutant!(SkipsHeldNotification if kind == MessageKind::Held => return);
-        self.status.outbox.push(OutboxEntry {
-            id,
-            kind: kind.as_str().to_owned(),
-            severity: severity.to_owned(),
-            text,
-            created_at: Time::from(self.input.now),
-            ..OutboxEntry::default()
-        });
-    }
-
     /// Starts the rollback. `ends_as` is the final phase.
     pub(super) fn back_out(&mut self, outcome: Outcome, ends_as: Phase, why: impl Into<String>) {
         self.back_out_for(outcome.as_str(), ends_as, why);
@@ -163,7 +142,7 @@ impl Run<'_> {
     }
 
     /// Enters Held, which keeps the cordon, and notifies the operator.
-    pub(super) fn hold(&mut self, outcome: &str, severity: &str, why: impl Into<String>) {
+    pub(super) fn hold(&mut self, outcome: &str, severity: Severity, why: impl Into<String>) {
         let why = why.into();
         mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
         let findings = std::mem::take(&mut self.status.findings);
@@ -173,27 +152,7 @@ impl Run<'_> {
         self.status.held_at = Some(Time::from(self.input.now));
         self.enter(Phase::Held, why.clone());
         self.status.findings = findings;
-        let (node, name) = (self.node_name(), self.name());
-        let cordon =
-            if self.status.cordon_off_at.is_some() { "It is not cordoned by maint" } else { "It stays cordoned" };
-        let next_step = if outcome == Outcome::NodeOnHold.as_str() {
-            format!("maint release {node}")
-        } else if outcome == Outcome::ActionFailed.as_str() || outcome == Outcome::NodeDidNotReboot.as_str() {
-            let retry = match (self.status.reboots, self.action()) {
-                (true, Ok(Action::Pod)) => "fix the cause, then retry with",
-                (true, Ok(Action::Kured)) => "fix the cause, restart kured's pod on the node, then retry with",
-                (true, _) => "reboot the node manually, then run",
-                (false, _) => "finish the work manually, then run",
-            };
-            format!("{retry} maint resume {name}; to abort: maint cancel {name} --accept")
-        } else {
-            format!("maint resume {name}")
-        };
-        let text = format!(
-            "{node} is HELD ({outcome}): {why}. {cordon}, and no other run will start. Details: maint show \
-             {name}; to continue: {next_step}"
-        );
-        self.notify(MessageKind::Held, severity, text);
+        self.notify_held(severity, &why);
     }
 
     /// Ends the run and queues the final notification.
@@ -203,22 +162,7 @@ impl Run<'_> {
         outcome.clone_into(&mut self.status.outcome);
         self.enter(phase, why.clone());
         self.status.findings = findings;
-        let (kind, severity) = match phase {
-            Phase::Succeeded if self.status.warnings.is_empty() => (MessageKind::Finished, "info"),
-            Phase::Succeeded => (MessageKind::Finished, "warning"),
-            _ => (MessageKind::BackedOut, "warning"),
-        };
-        let warnings = match self.status.warnings.as_slice() {
-            [] => String::new(),
-            all => format!("; warning: {}", all.join("; ")),
-        };
-        let verdict = match phase {
-            Phase::Succeeded => "is done".to_owned(),
-            _ => format!("was not maintained, {} ({outcome})", phase.as_str().to_lowercase()),
-        };
-        let outage = self.status.dns.as_ref().map(|dns| dns.outage_suffix(&why)).unwrap_or_default();
-        let text = format!("{} {verdict}: {why}{outage}{warnings}", self.node_name());
-        self.notify(kind, severity, text);
+        self.notify_ended(phase, &why);
     }
 
     /// Cleans up after a finished run (action pod, sentinel, kured's lock, canary), then removes the finalizer.
@@ -247,6 +191,7 @@ impl Run<'_> {
         if !lock::may_end(self, node) || !sentinel::ensure_removed(self, node) || !self.finish_lock_release() {
             return;
         }
+        self.notify_lock_released();
         if !canary::is_gone(self) || !preflight::clean_up(self) {
             return self.requeue_in(FAST_POLL_SECONDS);
         }

@@ -9,6 +9,7 @@ use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Time, a
 use crate::facts::{Item, Node, Observation};
 use crate::matrix::Probe;
 use crate::mutant;
+use crate::notification::Severity;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -104,9 +105,9 @@ fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) {
             let meanwhile =
                 if finding.gate == GateId::KubeletReachability { blocked_rebuilds(run) } else { String::new() };
             let (reason, why) = (finding.reason.as_str(), format!("{}{meanwhile}", finding.message));
-            run.hold(reason, "critical", why);
+            run.hold(reason, Severity::Critical, why);
         }
-        None => run.hold(Outcome::NotVerified.as_str(), "critical", "verification timed out"),
+        None => run.hold(Outcome::NotVerified.as_str(), Severity::Critical, "verification timed out"),
     }
 }
 

@@ -1,12 +1,16 @@
 //! Creates and delivers window reports while this replica is the leader.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, MaintenanceReport, WindowSpan};
+use jiff::Timestamp;
+use maint_core::api::SourceId;
+use maint_core::api::record::{MaintenanceReport, WindowSpan};
 use maint_core::config::Settings;
 use maint_core::report::schedule;
 use maint_core::report::{WindowInput, window_report, window_report_name};
+use maint_core::state;
 
 use super::Ports;
 use super::outbox::Dispatcher;
@@ -14,6 +18,7 @@ use super::records::Records;
 use super::report_outboxes::ReportOutboxes;
 use crate::execute::{Reports, WriteError};
 use crate::leader::LeaseGuard;
+use crate::ports::{Observe, Wanted};
 use crate::runtime::Clock;
 
 /// Interval between checks for windows that have ended.
@@ -44,12 +49,23 @@ pub struct Reporter<O, F, R> {
     pub settings: Arc<Settings>,
 }
 
-impl<O, F, R: Records> Reporter<O, F, R> {
+/// Which window occurrences this leader reports.
+struct Coverage {
+    /// Since when the windows are known to have been in effect. At first, the start of this leader.
+    since: Timestamp,
+    /// Whether `since` includes the time that an earlier leader stored.
+    is_complete: bool,
+    /// The occurrences that get no report. There are at most those of the day before this leader started.
+    excluded: BTreeSet<String>,
+}
+
+impl<O: Observe, F, R: Records> Reporter<O, F, R> {
     /// Polls until it is dropped.
     pub async fn run(self) {
         let mut outboxes = ReportOutboxes::default();
+        let mut coverage = Coverage { since: self.context.clock.now(), is_complete: false, excluded: BTreeSet::new() };
         loop {
-            let wait = match self.poll(&mut outboxes).await {
+            let wait = match self.poll(&mut coverage, &mut outboxes).await {
                 Ok(()) if outboxes.is_empty() => POLL_INTERVAL,
                 Ok(()) => DELIVERY_POLL_INTERVAL,
                 Err(error) => {
@@ -65,8 +81,8 @@ impl<O, F, R: Records> Reporter<O, F, R> {
         }
     }
 
-    async fn poll(&self, outboxes: &mut ReportOutboxes) -> Result<(), WriteError> {
-        let spans = schedule::spans(&self.settings, self.context.clock.now());
+    async fn poll(&self, coverage: &mut Coverage, outboxes: &mut ReportOutboxes) -> Result<(), WriteError> {
+        let mut spans = schedule::spans(&self.settings, self.context.clock.now());
         if spans.is_empty() && outboxes.is_empty() {
             return Ok(());
         }
@@ -78,11 +94,20 @@ impl<O, F, R: Records> Reporter<O, F, R> {
         let find = |span: &WindowSpan| {
             known.iter().find(|one| one.metadata.name.as_deref() == Some(&window_report_name(span)))
         };
-        let missing: Vec<&WindowSpan> = spans.iter().filter(|span| !find(span).is_some_and(is_complete)).collect();
-        if !missing.is_empty() {
+        spans.retain(|span| !find(span).is_some_and(is_complete) && !coverage.excluded.contains(&span.opening));
+        if !spans.is_empty() {
+            if !coverage.is_complete && spans.iter().any(|span| span.ends_at.instant() < Some(coverage.since)) {
+                self.read_coverage(coverage).await;
+            }
             let records = self.ports.records.list(true).await?;
-            for span in missing {
-                self.create_report(span, find(span), &records, outboxes).await?;
+            for span in &spans {
+                let (term, now) = (self.context.guard.term().0, self.context.clock.now());
+                let input = WindowInput { span, settings: &self.settings, records: &records, term, now };
+                if find(span).is_some() || schedule::was_covered(&input, coverage.since) {
+                    self.create_report(&input, find(span), outboxes).await?;
+                } else if coverage.is_complete {
+                    coverage.excluded.insert(span.opening.clone());
+                }
             }
         }
         for report in known.iter_mut().filter(|report| is_complete(report)) {
@@ -91,25 +116,31 @@ impl<O, F, R: Records> Reporter<O, F, R> {
         Ok(())
     }
 
+    /// Reads since when earlier leaders have run with these windows. After a failure, the next poll tries again.
+    async fn read_coverage(&self, coverage: &mut Coverage) {
+        let wanted = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
+        let facts = self.ports.observe.observe(&wanted).await;
+        let stored = state::data_of(&facts, &self.settings).and_then(|data| state::windows_since(data, &self.settings));
+        coverage.since = stored.map_or(coverage.since, |stored| stored.min(coverage.since));
+        coverage.is_complete = facts.config_maps.known().is_some();
+    }
+
     /// Creates one report, or completes one that another leader started.
     async fn create_report(
         &self,
-        span: &WindowSpan,
+        input: &WindowInput<'_>,
         existing: Option<&MaintenanceReport>,
-        records: &[Maintenance],
         outboxes: &mut ReportOutboxes,
     ) -> Result<(), WriteError> {
-        let mode = self.settings.mode.as_str();
-        let input =
-            WindowInput { span, mode, records, term: self.context.guard.term().0, now: self.context.clock.now() };
-        if !schedule::is_due(&input) {
+        let span = input.span;
+        if !schedule::is_due(input) {
             return Ok(());
         }
         let report = match existing {
             Some(report) => report.clone(),
             None => self.context.reports.create(&self.context.guard, &schedule::new_report(span)).await?,
         };
-        let status = window_report(&input, &report);
+        let status = window_report(input, &report);
         tracing::info!(
             report = window_report_name(span),
             verdict = status.verdict,

@@ -180,6 +180,7 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
     fn decide(&self, data: &BTreeMap<String, String>, observed: &ObservedState) -> Decision {
         let term = self.guard.term().0;
         let mut decision = state::decide(data, observed, term, self.clock.now());
+        state::record_windows(&mut decision, data, &self.settings, self.clock.now());
         state::publish(&mut decision, data, observed, &self.settings, term);
         decision
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::record::{Maintenance, MaintenanceSpec};
-use maint_core::api::{Time, Trigger};
+use maint_core::api::{Time, Trigger, Unhalt};
 use maint_core::config::{Mode, Settings, Window};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Requests;
@@ -111,21 +111,21 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             "Triggering reboot for node n1",
             "does not come up",
             "Held: API server n2 has no session to n1's agent",
-            "n1 is HELD (KubeletUnreachable)",
+            "n1 is held: it failed verification",
             "reconnects the tunnel",
             "Uncordoning: verified: matrix 9/9",
             "Succeeded: boot",
             "maint reboot n3",
             "Draining node n3",
             "Succeeded: boot",
-            "1 node waiting (n2)",
+            "window report: n1, n3 verified; n2 waiting",
         ],
         ..BASE
     },
     DemoScenario {
         name: "smooth",
         summary: "all three nodes reboot without problems",
-        expected_output: &["3 nodes maintained and verified"],
+        expected_output: &["window report: n1, n2, n3 verified"],
         ..BASE
     },
     DemoScenario {
@@ -134,10 +134,10 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
         minutes: 10,
         simulation: Scenario {
             prepare: rebuilding,
-            report_contains: &["3 nodes waiting", "VolumeRebuilding", "data"],
+            report_contains: &["n1, n2, n3 skipped (LonghornVolumeRebuilding)", "data"],
             ..IDLE
         },
-        expected_output: &["waiting for longhorn-volumes", "3 nodes waiting"],
+        expected_output: &["waiting for longhorn-volumes", "window report: n1, n2, n3 waiting"],
         ..BASE
     },
     DemoScenario {
@@ -152,7 +152,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             report_contains: &["2 nodes maintained and verified", "1 node waiting (n2)", "photos"],
             ..BASE.simulation
         },
-        expected_output: &["LonghornLastReplicaOnTarget", "1 node waiting (n2)"],
+        expected_output: &["LonghornLastReplicaOnTarget", "n1, n3 verified; n2 waiting"],
         ..BASE
     },
     DemoScenario {
@@ -171,10 +171,14 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             boots: [0, 0, 0],
             grants: (0, 0),
             verdict: "attention",
-            report_contains: &["1 node not maintained (n1)", "stuck-0"],
+            report_contains: &[
+                "1 node not maintained (n1); 2 nodes waiting",
+                "stuck-0",
+                "n2, n3 skipped (WindowStopped)",
+            ],
             ..BASE.simulation
         },
-        expected_output: &["BackingOut:", "Failed:", "1 node not maintained (n1)"],
+        expected_output: &["BackingOut:", "Failed:", "n1 not maintained; n2, n3 waiting"],
         ..BASE
     },
     DemoScenario {
@@ -187,7 +191,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             boots: [1, 0, 0],
             grants: (1, 0),
             verdict: "waiting",
-            report_contains: &["1 node maintained and verified (n1)", "2 nodes waiting"],
+            report_contains: &["was held (NodeNotBack)", "n2, n3 skipped (WindowStopped)"],
             ..BASE.simulation
         },
         expected_output: &["NodeNotBack", "Verifying: the node is back", "power-cycled", "Succeeded: boot"],
@@ -197,7 +201,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
         name: "leader-dies",
         summary: "the leader is killed during a run, and the other replica finishes the run",
         simulation: Scenario { script: |sim| Box::pin(leader_dies(sim)), ..BASE.simulation },
-        expected_output: &["is killed", "3 nodes maintained and verified"],
+        expected_output: &["is killed", "window report: n1, n2, n3 verified"],
         ..BASE
     },
     DemoScenario {
@@ -210,14 +214,20 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             lock: "n9",
             ..IDLE
         },
-        expected_output: &["KuredLockHeld", "3 nodes waiting"],
+        expected_output: &["KuredLockHeld", "window report: n1, n2, n3 waiting"],
         ..BASE
     },
     DemoScenario {
         name: "halt",
         summary: "an operator halts maintenance just after a drain and resumes it later",
         simulation: Scenario { script: |sim| Box::pin(halt(sim)), ..BASE.simulation },
-        expected_output: &["maint halt", "maint unhalt", "3 nodes maintained and verified"],
+        expected_output: &[
+            "maint halt",
+            "maintenance is halted",
+            "maint unhalt",
+            "no longer halted",
+            "window report: n1, n2, n3 verified",
+        ],
         ..BASE
     },
     DemoScenario {
@@ -394,7 +404,8 @@ async fn halt(sim: &KuredSimulation) {
     }
     sleep(Duration::from_secs(180)).await;
     sim.narrate("The backup is complete. The operator runs: maint unhalt");
-    while requests.halt(None).await.is_err() {
+    let unhalt = Unhalt { by: "person".to_owned(), at: sim.base.cluster.clock().now() };
+    while requests.unhalt(&unhalt).await.is_err() {
         sleep(POLL_INTERVAL).await;
     }
 }

@@ -28,13 +28,12 @@ const NIGHT: Limit = Limit::seconds("night", 240);
 /// kured's annotation on a node that needs a reboot, and its taint in `deploy/kured`.
 const IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
 const TAINT: &str = "weave.works/kured-node-reboot";
-/// The end of a window, which is at most two minutes ahead.
-const WINDOW: Limit = Limit::seconds("window", 150);
+/// The end of a window, which is less than three minutes ahead.
+const WINDOW: Limit = Limit::seconds("window", 190);
 /// A new leader checks for due reports immediately.
 const REPORT: Limit = Limit::seconds("report", 60);
 
-/// A `[[windows]]` entry that starts on a full minute. It is limited to that weekday, or the previous day's occurrence
-/// would be reported too.
+/// A `[[windows]]` entry that starts on a full minute.
 fn window(name: &str, from: Timestamp, minutes: i64) -> String {
     let (day, start) = (from.strftime("%a").to_string().to_lowercase(), from.strftime("%H:%M"));
     format!(
@@ -91,11 +90,11 @@ fn has_taint(node: &Value) -> bool {
     node["spec"]["taints"].as_array().into_iter().flatten().any(|taint| taint["key"] == TAINT)
 }
 
-/// Runs two windows in observe mode, one of which ends before the first leader starts. maint only reports.
+/// Runs two windows in observe mode, one of which ends before the first leader starts. maint reports the other.
 async fn observe(partners: &mut Partners) -> Result<()> {
     let over = window("early", minute(-2)?, 1);
-    // Long enough for every node to be queried and evaluated.
-    let minutes = if Timestamp::now().as_second().rem_euclid(60) < 40 { 1 } else { 2 };
+    // Long enough for every node to be queried and evaluated while a run could still start.
+    let minutes = if Timestamp::now().as_second().rem_euclid(60) < 25 { 2 } else { 3 };
     let (late, ends) = (window("late", minute(0)?, minutes), minute(minutes)?);
     partners.maint.write_settings(&settings("observe", &[over, late]))?;
     partners.start_maint().await?;
@@ -103,17 +102,10 @@ async fn observe(partners: &mut Partners) -> Result<()> {
         partners.wait_logged(node, "Reboot blocked: 1 active alerts: [maint: observe mode", 2).await?;
     }
     until(ends).await?;
-    let reports = reports(partners, 2).await?;
-    let of =
-        |name: &str| reports.iter().find(|report| occurrence(report).starts_with(name)).context("a report is missing");
-    let (early, late) = (of("early-")?, of("late-")?);
-    for report in [early, late] {
-        ensure!(
-            report["status"]["verdict"] == "observed" && report["status"]["runs"].is_null(),
-            "{}",
-            report["status"]
-        );
-    }
+    let reports = reports(partners, 1).await?;
+    let late = &reports[0];
+    ensure!(reports.len() == 1 && occurrence(late).starts_with("late-"), "{reports:?}");
+    ensure!(late["status"]["verdict"] == "observed" && late["status"]["runs"].is_null(), "{}", late["status"]);
     let skipped = late["status"]["skipped"].as_array().cloned().unwrap_or_default();
     let all: BTreeSet<&str> = skipped.iter().filter_map(|one| one["node"].as_str()).collect();
     ensure!(all == BTreeSet::from(NODES), "{}", late["status"]);
@@ -145,7 +137,7 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     let minutes = ends.duration_since(begins).as_mins();
     restart(partners, &settings("auto", &[window("night", begins, minutes)])).await?;
     until(ends).await?;
-    let reports = reports(partners, 3).await?;
+    let reports = reports(partners, 2).await?;
     let report =
         reports.iter().find(|report| occurrence(report).starts_with("night-")).context("no report of the night")?;
     let status = &report["status"];

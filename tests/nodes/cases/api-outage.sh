@@ -10,4 +10,4 @@ power_on worker2 "$victim"
 
 wait_for_phase worker2 Succeeded
 run_has worker2 'any(.incidents[]; .kind == "APIOutage" or .kind == "NoLeader")'
-wait_until 30 notified "worker2 is done.*the Kubernetes API"
+wait_until 30 notified "worker2 is rebooted and verified.*the Kubernetes API"

@@ -8,7 +8,7 @@ done
 for node in "${NODES[@]}"; do
   wait_until 900 notified "$node is being maintained"
   wait_for_phase "$node" Succeeded
-  wait_until 60 notified "$node is done"
+  wait_until 60 notified "$node is rebooted and verified"
 done
 
 for node in "${NODES[@]}"; do

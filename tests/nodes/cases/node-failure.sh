@@ -12,4 +12,4 @@ wait_until 120 maint matrix
 on worker2 systemctl reboot
 wait_for_phase worker2 Succeeded
 run_has worker2 "any(.incidents[]; .kind == \"NodeNotReady\" and .node == \"$victim\" and .endedAt != null)"
-wait_until 30 notified "worker2 is done.*$victim became NotReady"
+wait_until 30 notified "worker2 is rebooted and verified.*$victim became NotReady"

@@ -31,7 +31,8 @@ wait_for_phase() { wait_until 420 run_has "$1" ".phase == \"$2\""; }
 
 # notified PATTERN: Slack has received such a message during this case.
 notified() {
-  tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl" | jq -r 'select(.path == "/slack").body.text' | grep -E "$1"
+  tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl" | jq -r 'select(.path == "/slack").body.text | gsub("\n"; " ")' |
+    grep -E "$1"
 }
 
 cordoned_nodes() { kubectl get nodes --field-selector spec.unschedulable=true -o name; }

@@ -15,19 +15,21 @@ names! {
         PostCheck = "post-check",
         /// Paths that broke outside a run, tracked until they recover.
         Sweep = "sweep",
+        /// A halt, from its start to its end.
+        Halt = "halt",
     }
 }
 
-/// The state of a post-check, or the results of sweeps.
+/// The state of a post-check or a halt, or the results of sweeps.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct CheckRecord {
-    /// Why the post-check started or restarted.
+    /// Why the post-check started or restarted, or who set the halt and why.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub cause: String,
     /// How many times the post-check has started. It restarts if another node or API server returns before it is clear.
     pub round: i64,
-    /// When a running post-check fails if it is not clear, RFC 3339 UTC.
+    /// When a running post-check fails if it is not clear, or when the halt expires. RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline: Option<Time>,
     /// All nodes are checked, not only the control plane and the nodes in `boots`.
@@ -41,7 +43,7 @@ pub struct CheckRecord {
     /// The findings as of the last change, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingRecord>,
-    /// The faults that were already reported in a notification: reasons, and paths as `server -> node`.
+    /// What was already reported in a notification: reasons, paths as `server -> node`, or the start of the halt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<String>,
 }

@@ -11,7 +11,7 @@ use crate::api::Time;
 pub struct OutboxEntry {
     /// A stable ID that receivers can use to drop duplicates.
     pub id: String,
-    /// `started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`.
+    /// `started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix`, `incident` or `halt`.
     pub kind: String,
     /// `info`, `warning` or `critical`.
     pub severity: String,

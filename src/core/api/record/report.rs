@@ -30,7 +30,7 @@ use crate::api::{Lenient, Phase, Time};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MaintenanceReportSpec {
-    /// `window`, `post-check` or `sweep`.
+    /// `window`, `post-check`, `sweep` or `halt`.
     pub kind: String,
     /// The window occurrence that the report covers. Set for kind `window`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,6 +79,9 @@ pub struct MaintenanceReportStatus {
     pub skipped: Vec<SkippedNode>,
     /// The number of nodes still waiting, including those omitted from `skipped`.
     pub backlog: i64,
+    /// When the next window opens, RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Time::is_empty")]
+    pub next_window_at: Time,
     /// The state of a post-check or sweep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckRecord>,
@@ -103,6 +106,9 @@ pub struct ReportedRun {
     pub message: String,
     /// Seconds from the cordon to the end of the run, or to the time of the report.
     pub seconds: i64,
+    /// The run was held earlier and has continued since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_held: bool,
     /// DNS availability during the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns: Option<DnsRecord>,
@@ -118,11 +124,11 @@ pub struct SkippedNode {
     pub node: String,
     /// When the maintenance was requested, RFC 3339 UTC.
     pub asked_at: Time,
-    /// Gate of the first blocking finding. Empty if the node was never evaluated or was only waiting for its turn.
+    /// Gate of the finding that kept the run from starting. Empty if the node was not evaluated or waited for its turn.
     pub gate: String,
-    /// Reason of the first blocking finding.
+    /// Reason of that finding.
     pub reason: String,
-    /// Message of the first blocking finding, or what the node was waiting for.
+    /// Message of that finding, or what the node was waiting for.
     pub message: String,
     /// When gates started blocking the node. Empty if none does.
     #[serde(default, skip_serializing_if = "Time::is_empty")]
@@ -130,4 +136,27 @@ pub struct SkippedNode {
     /// The run would have started if the mode had not been `observe`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub would_have_started: bool,
+    /// The cause does not resolve by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_action: bool,
+}
+
+/// What kept an unattended request from starting in a window.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct WaitRecord {
+    /// ID of the window occurrence.
+    pub opening: String,
+    /// When the window closes, RFC 3339 UTC.
+    pub ends_at: Time,
+    /// Gate of the main blocking finding. Empty if no gate blocked.
+    pub gate: String,
+    /// Reason of that finding.
+    pub reason: String,
+    /// The object of its first evidence.
+    pub object: String,
+    /// Its message, or what else the request waited for.
+    pub message: String,
+    /// The cause does not resolve by itself.
+    pub needs_action: bool,
 }

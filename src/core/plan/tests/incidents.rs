@@ -65,6 +65,8 @@ fn a_node_failure_notifies_in_the_next_step() {
     assert_eq!(sim.messages(), "started:info incident:critical");
     other_up(&mut sim);
     sim.run_until(Settling, 0);
+    assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0);
+    assert!(sim.status().outbox[2].text.starts_with("worker3 is Ready again\n- resolved"), "{}", sim.describe());
     let incidents = sim.status().incidents;
     assert!(matches!(&incidents[..], [one] if one.node == "worker3" && one.ended_at.is_some()), "{incidents:?}");
 }

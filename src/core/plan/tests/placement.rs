@@ -210,12 +210,12 @@ const FINISHED: &str = "started:info finished:info";
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "handed over: the other one continues", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "handed over: the other one continues", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
     Row { name: "took over while draining: only rolls back", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the new leader's pod runs on the node" },
     Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the new leader's pod runs on the node" },
-    Row { name: "after commit it continues", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
-    Row { name: "and verifies the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
-    Row { name: "alone and allowed: it continues elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "after commit it continues", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "and verifies the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "alone and allowed: it continues elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
 ];
 
 #[test]

@@ -35,6 +35,17 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
     MaintenanceReport::new(&window_report_name(span), spec)
 }
 
+/// Whether maint was responsible for the occurrence: it ended after `since`, when the configured windows took effect,
+/// or a request was evaluated in it. An occurrence before the installation, or before its window was added, is not.
+pub fn was_covered(input: &WindowInput<'_>, since: Timestamp) -> bool {
+    let opening = &input.span.opening;
+    input.span.ends_at.instant().is_some_and(|ended| ended >= since)
+        || input.records.iter().filter_map(|record| record.status.as_ref()).any(|status| {
+            status.window.as_ref().is_some_and(|window| window.opening == *opening)
+                || status.waited.as_ref().is_some_and(|waited| waited.opening == *opening)
+        })
+}
+
 /// Whether the report for this window occurrence is due.
 pub fn is_due(input: &WindowInput<'_>) -> bool {
     let ended = input.span.ends_at.instant();

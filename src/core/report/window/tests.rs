@@ -2,7 +2,7 @@
 
 use super::super::testing::{at, record};
 use super::*;
-use crate::api::record::{TimelineEntry, WindowRecord};
+use crate::api::record::{NodeRecord, TimelineEntry, WaitRecord, WindowRecord};
 
 fn span() -> WindowSpan {
     WindowSpan {
@@ -16,7 +16,9 @@ fn span() -> WindowSpan {
 fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
     let mut record = record(phase, |status| {
         outcome.clone_into(&mut status.outcome);
-        "boot a -> b, matrix 9/9 -> 9/9".clone_into(&mut status.message);
+        "the cause; a detail".clone_into(&mut status.message);
+        let (kernel_before, kernel_after) = ("6.1".into(), "6.2".into());
+        status.node = Some(NodeRecord { kernel_before, kernel_after, ..NodeRecord::default() });
         status.timeline = vec![
             TimelineEntry { at: "2026-11-30T00:50:00Z".into(), phase: "Pending".into(), message: "asked".into() },
             TimelineEntry {
@@ -26,7 +28,7 @@ fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenanc
             },
         ];
     });
-    record.metadata.name = Some(format!("{node}-1"));
+    record.metadata.name = Some(format!("{node}-{}", &time[3..5]));
     node.clone_into(&mut record.spec.node_name);
     record
 }
@@ -42,20 +44,23 @@ fn in_window(mut record: Maintenance) -> Maintenance {
     record
 }
 
-fn finding(gate: &str, reason: &str, message: &str) -> FindingRecord {
-    FindingRecord {
-        gate: gate.into(),
-        status: "block".into(),
-        reason: reason.into(),
-        message: message.into(),
-        ..FindingRecord::default()
-    }
+fn was_held(mut record: Maintenance) -> Maintenance {
+    record.status.get_or_insert_default().held_at = Some("2026-11-30T01:16:00Z".into());
+    record
 }
 
-fn request(node: &str, findings: Vec<FindingRecord>) -> Maintenance {
+/// A request that waited for `reason` in this window, or that was not evaluated.
+fn request(node: &str, reason: Option<&str>) -> Maintenance {
     let mut record = record("Pending", |status| {
-        status.blocked_since = (!findings.is_empty()).then(|| "2026-11-30T02:00:00Z".into());
-        status.findings = findings;
+        status.waited = reason.map(|reason| WaitRecord {
+            opening: span().opening,
+            ends_at: span().ends_at,
+            reason: reason.into(),
+            object: "Volume data".into(),
+            message: "it blocks; and 1 more".into(),
+            needs_action: reason == "KuredLockHeld",
+            ..WaitRecord::default()
+        });
     });
     record.metadata.name = Some(format!("{node}-1"));
     record.spec.trigger = "unattended".into();
@@ -63,164 +68,133 @@ fn request(node: &str, findings: Vec<FindingRecord>) -> Maintenance {
     record
 }
 
-fn rebuilding() -> FindingRecord {
-    finding("longhorn-volumes", "LonghornRebuilding", "volume pvc-1 is rebuilding")
+fn settings(mode: &str) -> Settings {
+    let window = "{ name = 'nightly', days = ['mon'], start = '01:00', end = '05:00', zone = 'UTC' }";
+    Settings::parse(&format!("mode = '{mode}'\nwindows = [{window}]"), "test").expect("settings")
 }
 
-fn observed() -> FindingRecord {
-    finding("control", "ObserveMode", "mode is observe")
+fn report(mode: &str, records: &[Maintenance]) -> MaintenanceReportStatus {
+    let input = WindowInput { span: &span(), settings: &settings(mode), records, term: 3, now: at("06:00:00") };
+    let mut report = MaintenanceReport::default();
+    report.metadata.uid = Some("u-9".into());
+    window_report(&input, &report)
 }
 
-fn closed() -> FindingRecord {
-    finding("window", "OutsideWindow", "closed")
-}
-
-struct Row {
-    name: &'static str,
-    mode: &'static str,
-    records: Vec<Maintenance>,
-    verdict: WindowVerdict,
-    message: &'static str,
-    lines: &'static [&'static str],
+/// The verdict, the severity, the verdict line, the headline and the lines before the next window.
+fn summary(mode: &str, records: &[Maintenance]) -> Vec<String> {
+    let status = report(mode, records);
+    let (entry, line) = (&status.outbox[0], status.message.trim_start_matches("nightly-2026-11-30: "));
+    let content = entry.content.clone().expect("content");
+    assert_eq!((entry.id.as_str(), status.next_window_at.as_str()), ("u-9/0/report", "2026-12-07T01:00:00Z"));
+    assert!(content.lines.iter().any(|line| line == "next window: Mon 2026-12-07 01:00 UTC"), "{content:?}");
+    let lines = content.lines.into_iter().take_while(|line| !line.starts_with("next window"));
+    [format!("{} {}: {line}", status.verdict, entry.severity), content.headline].into_iter().chain(lines).collect()
 }
 
 #[test]
-fn reports_a_verdict_with_nodes_and_reasons() {
-    let rows = [
-        Row {
-            name: "a window without requests is reported too",
-            mode: "auto",
-            records: vec![],
-            verdict: WindowVerdict::Quiet,
-            message: "nightly-2026-11-30: no maintenance was requested",
-            lines: &[],
-        },
-        Row {
-            name: "all done",
-            mode: "auto",
-            records: vec![started_run("worker2", "01:10:00", "Succeeded", "Proven")],
-            verdict: WindowVerdict::Done,
-            message: "nightly-2026-11-30: 1 node maintained and verified (worker2)",
-            lines: &["- worker2 Succeeded Proven in 10m: boot a -> b, matrix 9/9 -> 9/9"],
-        },
-        Row {
-            name: "a DNS outage is reported",
-            mode: "auto",
-            records: vec![without_dns(started_run("worker2", "01:10:00", "Succeeded", "Proven"))],
-            verdict: WindowVerdict::Done,
-            message: "nightly-2026-11-30: 1 node maintained and verified (worker2)",
-            lines: &["- worker2 Succeeded Proven in 10m: boot a -> b, matrix 9/9 -> 9/9; NO DNS for 4s (unknown for \
-                 6s)"],
-        },
-        Row {
-            name: "held runs first, waiting nodes last",
-            mode: "auto",
-            records: vec![
-                started_run("worker1", "01:05:00", "Succeeded", "Proven"),
-                started_run("worker2", "01:15:00", "Held", "KubeletUnreachable"),
-                request("worker3", vec![closed(), rebuilding()]),
-            ],
-            verdict: WindowVerdict::Attention,
-            message: "nightly-2026-11-30: 1 node held (worker2); 1 node maintained and verified (worker1); 1 node \
-                 waiting (worker3)",
-            lines: &[
-                "- worker2 Held KubeletUnreachable in 4h45m: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)",
-                "- worker1 Succeeded Proven in 15m: boot a -> b, matrix 9/9 -> 9/9",
-                "- worker3 waiting for 4h: LonghornRebuilding: volume pvc-1 is rebuilding",
-            ],
-        },
-        Row {
-            name: "held since an earlier window",
-            mode: "auto",
-            records: vec![started_run("worker2", "00:10:00", "Held", "NodeNotBack")],
-            verdict: WindowVerdict::Attention,
-            message: "nightly-2026-11-30: 1 node held (worker2)",
-            lines: &["- worker2 Held NodeNotBack in 5h50m: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)"],
-        },
-        Row {
-            name: "finished in an earlier window",
-            mode: "auto",
-            records: vec![started_run("worker2", "00:10:00", "Failed", "DrainDeadline")],
-            verdict: WindowVerdict::Quiet,
-            message: "nightly-2026-11-30: no maintenance was requested",
-            lines: &[],
-        },
-        Row {
-            name: "a run failed, and the waiting node is only blocked by the closed window",
-            mode: "auto",
-            records: vec![
-                in_window(started_run("worker2", "01:15:00", "Failed", "DrainDeadline")),
-                request("worker3", vec![closed()]),
-            ],
-            verdict: WindowVerdict::Attention,
-            message: "nightly-2026-11-30: 1 node not maintained (worker2); 1 node waiting (worker3)",
-            lines: &[
-                "- worker2 Failed DrainDeadline in 5m: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)",
-                "- worker3 waiting for 4h: WindowStopped: worker2-1 on worker2 failed (DrainDeadline), so no \
-                 further run started in this window",
-            ],
-        },
-        Row {
-            name: "no run failed",
-            mode: "auto",
-            records: vec![
-                in_window(started_run("worker2", "01:15:00", "Succeeded", "Proven")),
-                request("worker3", vec![closed()]),
-            ],
-            verdict: WindowVerdict::Waiting,
-            message: "nightly-2026-11-30: 1 node maintained and verified (worker2); 1 node waiting (worker3)",
-            lines: &[
-                "- worker2 Succeeded Proven in 5m: boot a -> b, matrix 9/9 -> 9/9",
-                "- worker3 waiting for 4h: OutsideWindow: closed",
-            ],
-        },
-        Row {
-            name: "a request that was never evaluated",
-            mode: "auto",
-            records: vec![request("worker3", vec![])],
-            verdict: WindowVerdict::Waiting,
-            message: "nightly-2026-11-30: 1 node waiting (worker3)",
-            lines: &["- worker3 waiting: not evaluated"],
-        },
-        Row {
-            name: "observe: what would have been done",
-            mode: "observe",
-            records: vec![request("worker1", vec![observed()]), request("worker3", vec![observed(), rebuilding()])],
-            verdict: WindowVerdict::Observed,
-            message: "nightly-2026-11-30: observe mode has blocked kured since 2026-11-30T01:00:00Z; would have \
-                 started worker1; 1 node waiting (worker3)",
-            lines: &[
-                "- worker1 waiting for 4h: ObserveMode: mode is observe",
-                "- worker3 waiting for 4h: LonghornRebuilding: volume pvc-1 is rebuilding",
-            ],
-        },
-        Row {
-            name: "observe, quiet",
-            mode: "observe",
-            records: vec![],
-            verdict: WindowVerdict::Observed,
-            message: "nightly-2026-11-30: observe mode, nothing was changed; no maintenance was requested",
-            lines: &[],
-        },
+fn a_window_without_runs_is_reported() {
+    let earlier = [started_run("n1", "00:10:00", "Failed", "DrainDeadline")];
+    assert_eq!(summary("auto", &earlier), ["quiet info: no maintenance was requested", "window report: nothing to do"]);
+    assert_eq!(summary("observe", &[])[0], "observed info: observe mode started no run; no maintenance was requested");
+}
+
+#[test]
+fn each_node_counts_once_with_its_last_run() {
+    let records = [
+        started_run("n1", "01:05:00", "Failed", "DrainDeadline"),
+        started_run("n1", "01:10:00", "Succeeded", "Proven"),
+        without_dns(was_held(started_run("n2", "01:15:00", "Succeeded", "Proven"))),
     ];
-    for row in rows {
-        let span = span();
-        let input = WindowInput { span: &span, mode: row.mode, records: &row.records, term: 3, now: at("06:00:00") };
-        assert!(is_ready_to_report(&input), "{}", row.name);
-        let mut report = MaintenanceReport::default();
-        report.metadata.uid = Some("u-9".into());
-        let status = window_report(&input, &report);
-        assert_eq!(
-            (status.verdict.as_str(), status.message.as_str()),
-            (row.verdict.as_str(), row.message),
-            "{}",
-            row.name
-        );
-        let entry = &status.outbox[0];
-        let lines: Vec<&str> = entry.text.lines().skip(1).collect();
-        assert_eq!(lines, row.lines, "{}", row.name);
-        assert_eq!(entry.id, "u-9/0/report");
-        assert_eq!(entry.severity == "warning", row.verdict == WindowVerdict::Attention, "{}", row.name);
+    let expected = [
+        "done info: 2 nodes maintained and verified (n1, n2)",
+        "window report: n1, n2 verified",
+        "n1 verified in 10m, kernel 6.1 -> 6.2",
+        "n2 verified in 5m, was held, kernel 6.1 -> 6.2, NO DNS for 4s (unknown for 6s)",
+    ];
+    assert_eq!(summary("auto", &records), expected);
+}
+
+#[test]
+fn only_a_verified_node_counts_as_done() {
+    for (phase, outcome, expected) in [
+        ("Succeeded", "AcceptedUnproven", "attention warning: 1 node not verified (n1)"),
+        ("Cancelled", "AcceptedUnproven", "attention warning: 1 node not verified (n1)"),
+        ("Cancelled", "Cancelled", "waiting info: 1 node cancelled (n1)"),
+        ("Settling", "", "waiting info: 1 node in progress (n1)"),
+    ] {
+        assert_eq!(summary("auto", &[started_run("n1", "01:10:00", phase, outcome)])[0], expected);
+    }
+}
+
+#[test]
+fn a_run_held_since_an_earlier_window_comes_first_with_its_command() {
+    let records =
+        [started_run("n1", "01:10:00", "Succeeded", "Proven"), started_run("n2", "00:10:00", "Held", "NodeNotBack")];
+    assert_eq!(
+        summary("auto", &records)[1..3],
+        ["window report: n2 held; n1 verified", "n2 held (NodeNotBack): the cause"]
+    );
+    let content = report("auto", &records).outbox.remove(0).content.expect("content");
+    assert_eq!((content.needs_action, content.command), (true, records[1].next_steps().remove(0).command));
+}
+
+#[test]
+fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
+    let failed = in_window(started_run("n1", "01:15:00", "Failed", "DrainDeadline"));
+    let records =
+        [failed, request("n1", None), request("n2", Some("WindowTooShort")), request("n3", Some("WindowStopped"))];
+    let expected = [
+        "attention warning: 1 node not maintained (n1); 2 nodes waiting (n2, n3)",
+        "window report: n1 not maintained; n2, n3 waiting",
+        "n1 not maintained (DrainDeadline): the cause",
+        "n2, n3 skipped (WindowStopped): the run on n1 failed (DrainDeadline), so no other run started",
+        "backlog: 3 nodes, waiting for up to 5h",
+    ];
+    assert_eq!(summary("auto", &records), expected);
+}
+
+#[test]
+fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
+    let mut yesterday = request("n4", Some("Halted"));
+    yesterday.status.get_or_insert_default().waited.get_or_insert_default().ends_at = "2026-11-29T05:00:00Z".into();
+    let records =
+        [request("n1", Some("Slow")), request("n2", Some("KuredLockHeld")), request("n3", Some("Slow")), yesterday];
+    let expected = [
+        "waiting warning: 4 nodes waiting (n1, n2, n3, n4)",
+        "window report: n1, n2, n3, n4 waiting",
+        "n2 skipped (KuredLockHeld): it blocks",
+        "n4 skipped: maint did not evaluate the request while the window was open",
+        "n1, n3 skipped (Slow): it blocks",
+        "backlog: 4 nodes, waiting for up to 5h",
+    ];
+    assert_eq!(summary("auto", &records), expected);
+    assert!(report("auto", &records).outbox[0].text.ends_with("\nmaint explain KuredLockHeld"));
+}
+
+#[test]
+fn observe_mode_reports_what_would_have_started() {
+    let expected = [
+        "observed info: observe mode has blocked kured since 2026-11-30T01:00:00Z; 1 node would have started (n1); 1 \
+         node waiting (n3)",
+        "window report: n1 would have started; n3 waiting",
+        "n1 passed all gates, but the mode is observe",
+    ];
+    assert_eq!(summary("observe", &[request("n1", Some("ObserveMode")), request("n3", Some("Slow"))])[..3], expected);
+}
+
+#[test]
+fn a_window_before_the_installation_is_not_covered() {
+    let ran = in_window(started_run("n1", "01:15:00", "Succeeded", "Proven"));
+    let rows = [
+        ("04:00:00", vec![], true),
+        ("05:30:00", vec![request("n1", None)], false),
+        ("05:30:00", vec![request("n1", Some("Slow"))], true),
+        ("05:30:00", vec![ran], true),
+    ];
+    for (since, records, expected) in rows {
+        let input =
+            WindowInput { span: &span(), settings: &settings("auto"), records: &records, term: 3, now: at("06:00:00") };
+        assert_eq!(schedule::was_covered(&input, at(since)), expected, "{since} {records:?}");
     }
 }
 
@@ -237,20 +211,19 @@ fn waits_for_runs_in_progress_but_not_for_held_runs() {
     for (phase, time, ready) in rows {
         let records = [started_run("worker2", time, phase, "")];
         let span = span();
-        let input = WindowInput { span: &span, mode: "auto", records: &records, term: 3, now: at("06:00:00") };
+        let input =
+            WindowInput { span: &span, settings: &settings("auto"), records: &records, term: 3, now: at("06:00:00") };
         assert_eq!(is_ready_to_report(&input), ready, "{phase} since {time}");
     }
 }
 
 #[test]
 fn stays_small_with_thousands_of_requests() {
-    let records: Vec<Maintenance> =
-        (0..3000).map(|number| request(&format!("node-{number:04}"), vec![rebuilding()])).collect();
-    let span = span();
-    let input = WindowInput { span: &span, mode: "auto", records: &records, term: 3, now: at("06:00:00") };
-    let status = window_report(&input, &MaintenanceReport::default());
+    let own_cause = |number| request(&format!("node-{number:04}"), Some(&format!("Reason{number}")));
+    let status = report("auto", &(0..3000).map(own_cause).collect::<Vec<_>>());
     assert_eq!((status.backlog, status.skipped.len()), (3000, MAX_LISTED));
-    assert!(status.outbox[0].text.ends_with("- and 2992 more: maint report window-nightly-2026-11-30"));
+    let text = &status.outbox[0].text;
+    assert!(text.starts_with("window report: 3000 waiting\n") && text.contains("\n- and 2992 more\n"), "{text}");
     let size = serde_json::to_string(&status).expect("JSON").len();
     assert!(size < 64 * 1024, "{size} bytes");
 }

@@ -168,7 +168,7 @@ impl Scenario {
         differ("grants and closings", format!("{:?}", grants), format!("{:?}", self.grants));
         let status = result.end.reports.first().and_then(|report| report.status.clone()).unwrap_or_default();
         differ("verdict", status.verdict.clone(), self.verdict.to_owned());
-        let text = status.outbox.first().map(|entry| entry.text.clone()).unwrap_or_default();
+        let text = format!("{}\n{}", status.message, status.outbox.first().map_or("", |entry| entry.text.as_str()));
         for part in self.report_contains {
             differ(&format!("the report contains `{part}`"), text.contains(part).to_string(), "true".to_owned());
         }

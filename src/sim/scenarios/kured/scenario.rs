@@ -126,7 +126,7 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "observe",
         configure: |settings| settings.mode = Mode::Observe,
         verdict: "observed",
-        report_contains: &["observe mode has blocked kured since", "would have started n1, n3, n2"],
+        report_contains: &["observe mode has blocked kured since", "3 nodes would have started (n1, n2, n3)"],
         ..ALL_BLOCKED
     },
     // A volume whose only replica is on n2 blocks only that node. A rebuilding volume blocks all nodes.
@@ -156,7 +156,10 @@ pub const SCENARIOS: &[Scenario] = &[
         boots: [0, 0, 0],
         grants: (1, 1),
         verdict: "attention",
-        report_contains: &["1 node not maintained (n1)", "KuredDrainFailed"],
+        report_contains: &[
+            "1 node not maintained (n1); 1 node waiting (n2)",
+            "n2 skipped (WindowStopped): the run on n1 failed (KuredDrainFailed)",
+        ],
         ..SUCCESS
     },
     Scenario {

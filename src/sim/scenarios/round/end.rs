@@ -120,8 +120,11 @@ pub(super) fn unverified(sim: &Simulation) -> Vec<String> {
     let nodes = inner.store.all("", "nodes").filter(|node| !is_verified(node));
     let open = inner.store.all("maint.dev", "maintenancereports").filter(|report| {
         let notified = list(report, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
-        object::text(report, "/spec/kind") != "window"
-            && !(notified && object::text(report, "/status/verdict") == "clear")
+        match object::text(report, "/spec/kind") {
+            "window" => false,
+            "halt" => !notified,
+            _ => !(notified && object::text(report, "/status/verdict") == "clear"),
+        }
     });
     let open = open.map(|report| format!("a report is not at rest: {}", object::text(report, "/status/message")));
     nodes.map(|node| format!("node {} is not verified", object::name(node))).chain(open).collect()

@@ -39,7 +39,7 @@ fn run_script(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> Ro
 
 fn reports(sim: &Simulation) -> Vec<MaintenanceReport> {
     let inner = sim.cluster.lock();
-    let all = inner.store.all("maint.dev", "maintenancereports");
+    let all = inner.store.all("maint.dev", "maintenancereports").filter(|report| report["spec"]["kind"] != "halt");
     all.map(|report| serde_json::from_value(Value::clone(report)).expect("a report")).collect()
 }
 
@@ -91,13 +91,13 @@ fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
             person.set_halt(false).await;
             wait_until_verified(sim).await;
             assert_eq!(reports(sim).len(), 2);
+            sleep(2 * MINUTE).await;
+            assert_eq!(sim.mail.kinds().iter().filter(|kind| *kind == "halt").count(), 2);
         });
         assert_nothing_was_touched(&round);
-        assert!(
-            round.history.notifications[1].1.starts_with("post-check (every node booted): all checks passed"),
-            "{:?}",
-            round.history.notifications
-        );
+        let passed = "post-check passed\n- trigger: every node booted\n- all checks passed";
+        let texts = &round.history.notifications;
+        assert!(texts.iter().any(|(_, text)| text.starts_with(passed)), "{texts:?}");
     }
 }
 
@@ -199,7 +199,7 @@ fn detects_k3s_restart_between_polls() {
             wait_until_verified(sim).await;
         });
         assert!(
-            round.history.notifications[1].1.starts_with("post-check (API server n3 came back)"),
+            round.history.notifications[1].1.contains("trigger: API server n3 came back"),
             "{:?}",
             round.history.notifications
         );

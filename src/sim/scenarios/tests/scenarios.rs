@@ -98,7 +98,7 @@ fn deleted_maintenance_remains_until_its_result_is_notified() {
     let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
     let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
     assert!(
-        result.history.notifications.iter().any(|(_, text)| text.starts_with("n1 is done")),
+        result.history.notifications.iter().any(|(_, text)| text.starts_with("n1 is rebooted and verified")),
         "{:#?}",
         result.history.notifications
     );
@@ -120,7 +120,7 @@ fn changed_node_address_is_in_the_final_notification() {
     let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
     let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
     let (_, last) = result.history.notifications.last().expect("a message");
-    assert!(last.starts_with("n1 is done") && last.contains("fd00::2"), "{last}");
+    assert!(last.starts_with("n1 is rebooted and verified") && last.contains("fd00::2"), "{last}");
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn dns_gap_between_polls_is_in_the_final_notification() {
     for transport in [Transport::Typed, Transport::Api] {
         let result = run_scenario_with(transport, &scenario, &Plan { seed: 1, ..Plan::default() });
         let (_, last) = result.history.notifications.last().expect("a message");
-        assert!(last.starts_with("n1 is done") && last.contains("NO DNS for 1s"), "{last}");
+        assert!(last.starts_with("n1 is rebooted and verified") && last.contains("NO DNS for 1s"), "{last}");
     }
 }
 

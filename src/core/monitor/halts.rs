@@ -1,0 +1,80 @@
+//! Announces a halt and its end. A report of kind `halt` holds both notifications, so that each is sent once.
+
+use super::Input;
+use super::reports::{self, Update};
+use crate::api::{
+    Document as _, Halt, MessageKind, NextStep, ReportKind, Time, Unhalt, UnreadableDocument, Verdict, is_expired,
+    names,
+};
+use crate::facts::Item;
+use crate::notification::{Notification, Severity, local_time};
+use crate::text::duration;
+
+/// The update of the halt's report, if the halt has started, changed or ended.
+pub(super) fn step(input: &Input<'_>) -> Option<Update> {
+    // A halt that may exist is neither announced nor ended.
+    if input.facts.config_maps.known()?.iter().any(|item| matches!(item, Item::Malformed(_))) {
+        return None;
+    }
+    let map = input.facts.config_maps.good().find(|map| map.metadata.name == names::CONTROL_CONFIG_MAP);
+    let document = |key: &str| map.and_then(|map| map.data.get(key));
+    let halt = document(names::CONTROL_HALT_KEY).map(|text| Halt::parse(text));
+    match halt {
+        Some(Ok(halt)) if is_expired(halt.until, input.now) => ended(input, |_| "the halt expired".to_owned()),
+        Some(halt) => started(input, &halt),
+        None => {
+            let unhalt = document(names::CONTROL_UNHALT_KEY).and_then(|text| Unhalt::parse(text).ok());
+            // A halt that was removed without `maint unhalt` leaves the document of an earlier one.
+            ended(input, |since| match unhalt.filter(|unhalt| Some(unhalt.at) >= since.instant()) {
+                Some(unhalt) => format!("{} removed the halt", unhalt.by),
+                None => "the halt was removed".to_owned(),
+            })
+        }
+    }
+}
+
+fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option<Update> {
+    let (cause, since, until) = match halt {
+        Ok(halt) => (format!("halted by {}: {}", halt.by, halt.reason), Some(halt.since), halt.until),
+        Err(error) => (format!("the halt {error}"), None, None),
+    };
+    let mut update = reports::open_or_new(input, ReportKind::Halt);
+    // With a name that depends only on the halt, a delayed request cannot create a second report.
+    let name = since.map(|since| reports::name(ReportKind::Halt, since));
+    if update.0.metadata.uid.is_none() && name.is_some() && input.reports.iter().all(|one| one.metadata.name != name) {
+        update.0.metadata.name = name;
+    }
+    let check = update.1.check.get_or_insert_default();
+    let (told, deadline) = (vec![since.map(Time::from).unwrap_or_default().to_string()], until.map(Time::from));
+    if (&check.cause, &check.told, &check.deadline) == (&cause, &told, &deadline) {
+        return None;
+    }
+    (check.cause, check.told, check.deadline) = (cause.clone(), told, deadline);
+    (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), cause.clone());
+    let halted = Notification::new(MessageKind::Halt, Severity::Warning, "maintenance is halted")
+        .line(cause)
+        .line("no run starts, and runs in flight are paused")
+        .lines(until.map(|until| format!("the halt expires {}", local_time(until, input.settings))))
+        .needs_action(halt.is_err())
+        .next_step(NextStep::optional("To continue", "maint unhalt"));
+    reports::queue(&mut update, halted, input);
+    Some(update)
+}
+
+/// Closes the open report. `how` describes the end of the halt that started at the given time.
+fn ended(input: &Input<'_>, how: impl FnOnce(&Time) -> String) -> Option<Update> {
+    reports::open(input.reports, ReportKind::Halt)?;
+    let mut update = reports::open_or_new(input, ReportKind::Halt);
+    let check = update.1.check.get_or_insert_default().clone();
+    let since = Time::from(check.told.first().map_or("", String::as_str));
+    (update.1.verdict, update.1.message) = (Verdict::Clear.to_string(), how(&since));
+    // The outbox is empty if the halt ended before it was announced.
+    if !update.1.outbox.is_empty() {
+        let age = since.instant().map(|since| duration(input.now.duration_since(since).as_secs()));
+        let resumed = Notification::new(MessageKind::Halt, Severity::Info, "maintenance is no longer halted")
+            .line(update.1.message.clone())
+            .lines(age.map(|age| format!("{age} ago it was {}", check.cause)));
+        reports::queue(&mut update, resumed, input);
+    }
+    Some(update)
+}

@@ -1,0 +1,237 @@
+//! Builds notifications and queues them in the outbox of a Maintenance or a report.
+//!
+//! A warning or critical notification is *open* until a later one lists it in `resolves`. A reminder repeats an open
+//! notification under a new ID and replaces it, so an outbox has one open notification for each problem.
+
+#[cfg(test)]
+mod tests;
+
+use jiff::Timestamp;
+
+use crate::api::record::{Content, MaintenanceStatus, OutboxEntry};
+use crate::api::{MessageKind, NextStep, Phase, Time, after};
+use crate::config::Settings;
+use crate::mutant;
+use crate::text::{duration, sanitize, shorten};
+
+/// Maximum number of entries in an outbox.
+const MAX_OUTBOX: usize = 40;
+/// Maximum number of lines in a notification, and of characters in a line.
+const MAX_LINES: usize = 16;
+const MAX_LINE_CHARS: usize = 400;
+/// The interval between reminders grows up to this, in seconds.
+const DAY_SECONDS: i64 = 86_400;
+/// The end of a reminder's headline.
+const REMINDER: &str = " (reminder)";
+
+crate::api::names! {
+    /// How urgent a notification is.
+    Severity, "severity", {
+        /// Nothing is wrong.
+        Info = "info",
+        /// Something is wrong, and it can wait.
+        Warning = "warning",
+        /// Something is wrong, and it cannot wait.
+        Critical = "critical",
+    }
+}
+
+/// A notification that is not queued yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Notification {
+    pub(crate) kind: MessageKind,
+    pub(crate) severity: Severity,
+    pub(crate) content: Content,
+}
+
+impl Notification {
+    pub(crate) fn new(kind: MessageKind, severity: Severity, headline: impl Into<String>) -> Self {
+        Self { kind, severity, content: Content { headline: headline.into(), ..Content::default() } }
+    }
+
+    /// Restores a queued notification without the marks of a reminder. Release 0.1.0 stored only a text.
+    pub(crate) fn of(entry: &OutboxEntry, headline: &str) -> Option<Self> {
+        let mut restored = Self::new(entry.kind.parse().ok()?, entry.severity.parse().ok()?, headline);
+        let Some(content) = entry.content.clone() else {
+            return Some(restored.clauses(&entry.text).needs_action(true));
+        };
+        restored.content = Content { resolves: Vec::new(), ..content };
+        if is_reminder(entry) {
+            let Content { headline, lines, .. } = &mut restored.content;
+            headline.truncate(headline.len() - REMINDER.len());
+            lines.drain(..lines.len().min(1));
+        }
+        Some(restored)
+    }
+
+    pub(crate) fn line(self, line: impl Into<String>) -> Self {
+        self.lines([line.into()])
+    }
+
+    pub(crate) fn lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
+        self.content.lines.extend(lines);
+        self
+    }
+
+    /// Adds each clause of a message as a line.
+    pub(crate) fn clauses(self, message: &str) -> Self {
+        self.lines(clauses(message).into_iter().map(str::to_owned))
+    }
+
+    pub(crate) const fn needs_action(mut self, needed: bool) -> Self {
+        self.content.needs_action = needed;
+        self
+    }
+
+    pub(crate) fn command(mut self, command: impl Into<String>) -> Self {
+        self.content.command = command.into();
+        self
+    }
+
+    /// Ends the notification with advice and its command.
+    pub(crate) fn next_step(mut self, step: NextStep) -> Self {
+        let mut advice = step.advice.chars();
+        let first: String = advice.next().into_iter().flat_map(char::to_lowercase).collect();
+        self.content.needs_action |= step.required;
+        self.line(format!("{first}{}:", advice.as_str())).command(step.command)
+    }
+
+    pub(crate) fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.content.reason = reason.into();
+        self
+    }
+
+    pub(crate) fn resolves<'a>(mut self, entries: impl IntoIterator<Item = &'a OutboxEntry>) -> Self {
+        self.content.resolves.extend(entries.into_iter().map(|entry| entry.id.clone()));
+        self
+    }
+
+    /// Marks the notification as a reminder of a problem that started at `since`.
+    pub(crate) fn reminder(mut self, since: Timestamp, now: Timestamp) -> Self {
+        self.content.headline.push_str(REMINDER);
+        self.content.lines.insert(0, format!("unresolved after {}", duration(now.duration_since(since).as_secs())));
+        self
+    }
+
+    /// The outbox entry. Every part is sanitized and bounded, and `text` contains all of them.
+    pub(crate) fn into_entry(self, id: String, now: Timestamp) -> OutboxEntry {
+        let mut content = self.content;
+        if content.lines.len() > MAX_LINES {
+            // The last line can lead to the command.
+            let omitted = MAX_LINES - 2..content.lines.len() - 1;
+            let more = format!("and {} more", omitted.len());
+            content.lines.drain(omitted);
+            content.lines.insert(MAX_LINES - 2, more);
+        }
+        for part in content.lines.iter_mut().chain([&mut content.headline, &mut content.command]) {
+            *part = shorten(&sanitize(part), MAX_LINE_CHARS);
+        }
+        let mut text = vec![content.headline.clone()];
+        text.extend(content.needs_action.then(|| "Action needed".to_owned()));
+        text.extend(content.lines.iter().map(|line| format!("- {line}")));
+        text.extend(Some(content.command.clone()).filter(|command| !command.is_empty()));
+        OutboxEntry {
+            id,
+            kind: self.kind.to_string(),
+            severity: self.severity.to_string(),
+            text: text.join("\n"),
+            content: Some(content),
+            created_at: Time::from(now),
+            ..OutboxEntry::default()
+        }
+    }
+
+    /// Appends the notification to the outbox of the object `owner`. A full outbox loses its oldest resolved entry, or
+    /// else its oldest.
+    pub(crate) fn queue(self, outbox: &mut Vec<OutboxEntry>, owner: &str, now: Timestamp) {
+        // Continue from the highest number even if entries were dropped, because receivers deduplicate by ID.
+        let number = |entry: &OutboxEntry| entry.id.split('/').nth(1).and_then(|number| number.parse::<u64>().ok());
+        let next = outbox.iter().filter_map(number).max().map_or(0, |last| last.saturating_add(1));
+        mutant!(ReusesNotificationIds => let next = 0);
+        while outbox.len() >= MAX_OUTBOX {
+            let oldest = outbox.iter().position(|entry| is_resolved(outbox, entry));
+            outbox.remove(oldest.unwrap_or(0));
+        }
+        let id = format!("{owner}/{next}/{}", self.kind);
+        outbox.push(self.into_entry(id, now));
+    }
+}
+
+fn is_resolved(outbox: &[OutboxEntry], entry: &OutboxEntry) -> bool {
+    outbox.iter().filter_map(|later| later.content.as_ref()).any(|content| content.resolves.contains(&entry.id))
+}
+
+/// The problems and instructions that no later notification resolves, oldest first.
+pub(crate) fn open(outbox: &[OutboxEntry]) -> impl DoubleEndedIterator<Item = &OutboxEntry> {
+    let can_end =
+        |entry: &&OutboxEntry| entry.severity != Severity::Info.as_str() || entry.kind == MessageKind::Go.as_str();
+    outbox.iter().filter(can_end).filter(move |entry| !is_resolved(outbox, entry))
+}
+
+pub(crate) fn is_reminder(entry: &OutboxEntry) -> bool {
+    entry.content.as_ref().is_some_and(|content| content.headline.ends_with(REMINDER))
+}
+
+/// The seconds until the first reminder of a notification, or 0 for none. Only a critical one is repeated on the same
+/// day.
+pub(crate) fn first_reminder_seconds(entry: &OutboxEntry, settings: &Settings) -> i64 {
+    match settings.monitor.reminder_seconds {
+        seconds if seconds == 0 || entry.severity == Severity::Critical.as_str() => seconds,
+        seconds => seconds.max(DAY_SECONDS),
+    }
+}
+
+/// Whether to repeat `last`, the latest notification of a problem that started at `since`. The first reminder comes
+/// after `first` seconds, and then whenever the problem's age has doubled, but at least daily.
+pub(crate) fn is_reminder_due(last: &OutboxEntry, since: Timestamp, first: i64, now: Timestamp) -> bool {
+    let Some(sent) = last.created_at.instant() else { return first > 0 };
+    first > 0 && now >= after(sent, sent.duration_since(since).as_secs().min(DAY_SECONDS).max(first))
+}
+
+/// Splits a message at the semicolons that are not in parentheses.
+pub(crate) fn clauses(message: &str) -> Vec<&str> {
+    let (mut found, mut start, mut depth) = (Vec::new(), 0, 0_usize);
+    for (at, character) in message.char_indices() {
+        match character {
+            '(' => depth += 1,
+            ')' => depth = depth.saturating_sub(1),
+            ';' if depth == 0 && message[at..].starts_with("; ") => {
+                found.push(&message[start..at]);
+                start = at + "; ".len();
+            }
+            _ => {}
+        }
+    }
+    found.push(&message[start..]);
+    found.retain(|clause| !clause.is_empty());
+    found
+}
+
+/// A time for a message, in the zone of the first window.
+pub(crate) fn local_time(at: Timestamp, settings: &Settings) -> String {
+    let zone = settings.windows.first().map_or(crate::config::Zone::UTC, |window| window.zone.clone());
+    crate::windows::local(at, &zone)
+}
+
+/// When a run left Pending. A long timeline loses that entry, but the outbox retains the first notification.
+pub(crate) fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
+    let cordoning = status.timeline.iter().find(|entry| entry.phase == Phase::Cordoning).map(|entry| &entry.at);
+    let started = || status.outbox.iter().find(|entry| entry.kind == MessageKind::Started.as_str());
+    cordoning.or_else(|| started().map(|entry| &entry.created_at))?.instant()
+}
+
+/// `kernel 6.8.0-48 -> 6.8.0-49`, if the run observed both.
+pub(crate) fn kernel_change(status: &MaintenanceStatus) -> Option<String> {
+    let node = status.node.as_ref().filter(|node| !node.kernel_before.is_empty() && !node.kernel_after.is_empty())?;
+    let (before, after) = (&node.kernel_before, &node.kernel_after);
+    Some(if before == after { format!("kernel {after} (unchanged)") } else { format!("kernel {before} -> {after}") })
+}
+
+/// `held (NodeNotBack)`, if the run was ever held.
+pub(crate) fn earlier_hold(status: &MaintenanceStatus) -> Option<String> {
+    let was_held = status.held_at.is_some() || status.timeline.iter().any(|entry| entry.phase == Phase::Held);
+    let entry = status.outbox.iter().rfind(|entry| entry.kind == MessageKind::Held.as_str());
+    let outcome = entry.and_then(|entry| entry.content.as_ref()).map(|content| &content.outcome);
+    let outcome = outcome.filter(|outcome| !outcome.is_empty());
+    was_held.then(|| outcome.map_or_else(|| "held".to_owned(), |outcome| format!("held ({outcome})")))
+}

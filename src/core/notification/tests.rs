@@ -1,0 +1,72 @@
+//! Tests of rendering, the bounds of an outbox, and the schedule of reminders.
+
+use super::*;
+
+fn at(hours: i64) -> Timestamp {
+    after(Timestamp::UNIX_EPOCH, hours * 3_600)
+}
+
+fn held() -> Notification {
+    Notification::new(MessageKind::Held, Severity::Critical, "n1 is held")
+        .clauses("no path (a; b); all others work")
+        .next_step(NextStep::required("Fix it, then", "maint resume n1-a"))
+}
+
+#[test]
+fn the_text_contains_every_part() {
+    assert_eq!(
+        held().into_entry(String::new(), at(0)).text,
+        "n1 is held\nAction needed\n- no path (a; b)\n- all others work\n- fix it, then:\nmaint resume n1-a"
+    );
+}
+
+#[test]
+fn lines_are_sanitized_and_bounded() {
+    let long = format!("{}10.0.0.1:10250", "x ".repeat(MAX_LINE_CHARS / 2 - 6));
+    let notification = Notification::new(MessageKind::Held, Severity::Info, "a\nb\u{1b}[2J");
+    let entry = notification.line(long).lines((1..=30).map(|n| n.to_string())).into_entry(String::new(), at(0));
+    let content = entry.content.expect("content");
+    assert_eq!(content.headline, "a\\nb\\u{1b}[2J");
+    assert!(content.lines[0].ends_with('…') && !content.lines[0].contains("10.0"), "{}", content.lines[0]);
+    assert_eq!(content.lines[MAX_LINES - 3..], ["13", "and 16 more", "30"]);
+}
+
+#[test]
+fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
+    let (mut outbox, mut hours) = (Vec::new(), Vec::new());
+    Notification::new(MessageKind::Started, Severity::Info, "started").queue(&mut outbox, "u", at(0));
+    Notification::new(MessageKind::Incident, Severity::Critical, "n2 failed").queue(&mut outbox, "u", at(0));
+    held().queue(&mut outbox, "u", at(0));
+    for hour in 0..=365 * 24 {
+        let last = outbox.last().expect("an entry").clone();
+        if is_reminder_due(&last, at(0), first_reminder_seconds(&last, &Settings::default()), at(hour)) {
+            let again = Notification::of(&last, "").expect("known").reminder(at(0), at(hour)).resolves([&last]);
+            again.queue(&mut outbox, "u", at(hour));
+            hours.push(hour);
+        }
+    }
+    assert_eq!(hours[..6], [4, 8, 16, 32, 56, 80]);
+    assert_eq!((outbox.len(), outbox[0].id.as_str()), (MAX_OUTBOX, "u/0/started"));
+    let open: Vec<&OutboxEntry> = open(&outbox).collect();
+    let last = format!("u/{}/held", hours.len() + 2);
+    assert_eq!(open.iter().map(|entry| &entry.id).collect::<Vec<_>>(), ["u/1/incident", &last]);
+    let expected = "n1 is held (reminder)\nAction needed\n- unresolved after 364d8h\n- no path (a; b)\n";
+    assert!(open[1].text.starts_with(expected), "{}", open[1].text);
+}
+
+#[test]
+fn a_warning_is_repeated_daily_and_zero_disables_reminders() {
+    let warning = Notification { severity: Severity::Warning, ..held() }.into_entry(String::new(), at(0));
+    let mut settings = Settings::default();
+    assert_eq!(first_reminder_seconds(&warning, &settings), DAY_SECONDS);
+    settings.monitor.reminder_seconds = 0;
+    assert!(!is_reminder_due(&warning, at(0), first_reminder_seconds(&warning, &settings), at(999)));
+}
+
+#[test]
+fn a_released_entry_is_restored_from_its_text() {
+    let text = "n1 is HELD (NodeNotBack): gone; go on: maint resume n1-a".to_owned();
+    let entry = OutboxEntry { text, content: None, ..held().into_entry(String::new(), at(0)) };
+    let content = Notification::of(&entry, "n1 is held").expect("known").content;
+    assert_eq!((content.headline.as_str(), content.lines.len(), content.needs_action), ("n1 is held", 2, true));
+}

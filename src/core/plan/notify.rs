@@ -1,0 +1,239 @@
+//! The notifications about the start, the go, the hold and the end of a run, and their reminders.
+
+use super::run::{Run, Target};
+use crate::api::record::OutboxEntry;
+use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, next_steps};
+use crate::mutant;
+use crate::notification::{self, Notification, Severity};
+use crate::text::{count, duration};
+
+/// Seconds until the first reminder of a go, which is valid only for the return timeout.
+const GO_REMINDER_SECONDS: i64 = 600;
+
+impl Run<'_> {
+    /// Queues a notification in the same write as the change that it reports.
+    pub(super) fn notify(&mut self, mut notification: Notification) {
+        mutant!(SkipsOutbox => return);
+        mutant!(SkipsHeldNotification if notification.kind == MessageKind::Held => return);
+        notification.content.outcome.clone_from(&self.status.outcome);
+        let uid = self.uid().to_owned();
+        notification.queue(&mut self.status.outbox, &uid, self.input.now);
+    }
+
+    /// The open notifications of one kind.
+    pub(super) fn open_notifications(&self, kind: MessageKind) -> impl Iterator<Item = &OutboxEntry> {
+        notification::open(&self.status.outbox).filter(move |entry| entry.kind == kind.as_str())
+    }
+
+    /// The open notifications of one kind that have this reason.
+    pub(super) fn open_for(&self, kind: MessageKind, reason: &str) -> Vec<OutboxEntry> {
+        let has_reason = |entry: &&OutboxEntry| entry.content.as_ref().is_some_and(|content| content.reason == reason);
+        self.open_notifications(kind).filter(has_reason).cloned().collect()
+    }
+
+    pub(super) fn show_command(&self) -> String {
+        format!("maint show {}", self.name())
+    }
+
+    fn next_step(&self) -> Option<NextStep> {
+        next_steps(self.name(), &self.input.record.spec, &self.status).into_iter().next()
+    }
+
+    /// The gate reason that is the outcome, or else that of the worst blocking finding.
+    fn cause(&self) -> String {
+        if self.status.outcome.parse::<Reason>().is_ok() {
+            return self.status.outcome.clone();
+        }
+        self.status.findings.iter().find(|one| one.blocks()).map(|one| one.reason.clone()).unwrap_or_default()
+    }
+
+    fn dns_outage(&self) -> Option<String> {
+        self.status.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string)
+    }
+
+    pub(super) fn notify_started(&mut self) {
+        let (spec, node) = (&self.input.record.spec, self.node_name());
+        let by = if spec.requested_by.is_empty() { String::new() } else { format!(" by {}", spec.requested_by) };
+        let reason = spec.reason.trim_end_matches('.');
+        let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
+        let first = match self.strategy() {
+            Strategy::Drain => "maint cordons and drains the node first",
+            Strategy::CordonOnly => "maint cordons the node and evicts no pods",
+        };
+        let headline = format!("{node} is being maintained ({})", spec.scope);
+        let started = Notification::new(MessageKind::Started, Severity::Info, headline)
+            .line(format!("requested{by}{reason}"))
+            .line(first)
+            .command(self.show_command());
+        self.notify(started);
+    }
+
+    /// Tells the user to perform the action. The run is committed, and the instruction lasts until its deadline.
+    pub(super) fn notify_go(&mut self) {
+        let (spec, node) = (&self.input.record.spec, self.node_name());
+        let action = match (spec.scope.as_str(), self.status.reboots) {
+            ("reboot", true) => "reboot it".to_owned(),
+            ("power-off", true) => "power it off".to_owned(),
+            ("service-restart", false) => "restart its service".to_owned(),
+            (scope, true) => format!("perform {scope} and reboot it"),
+            (scope, false) => format!("perform {scope}"),
+        };
+        let state = if self.strategy() == Strategy::Drain { "cordoned and drained" } else { "cordoned" };
+        let deadline = self.status.deadline.clone().unwrap_or_default();
+        let until = deadline.instant().map(|at| notification::local_time(at, self.input.settings));
+        let mut go = Notification::new(MessageKind::Go, Severity::Info, format!("{node} is ready: {action} now"))
+            .line(format!("{node} is {state}, and all gates passed"))
+            .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))
+            .lines(until.map(|until| format!("valid until {until}; the run is held if you have not finished by then")))
+            .next_step(NextStep::required("When you have finished", format!("maint done {}", self.name())));
+        go.content.expires_at = deadline;
+        self.notify(go);
+    }
+
+    /// Withdraws the go of a run that was cancelled. The user may not have acted yet.
+    pub(super) fn notify_go_cancelled(&mut self, by: &str) {
+        let headline = format!("{} was cancelled: do not start", self.node_name());
+        let cancelled = Notification::new(MessageKind::Go, Severity::Warning, headline)
+            .line(format!("{by} cancelled the run after the go"))
+            .next_step(NextStep::optional("If you have already acted", format!("maint done {}", self.name())))
+            .resolves(self.open_notifications(MessageKind::Go));
+        self.notify(cancelled);
+    }
+
+    pub(super) fn notify_held(&mut self, severity: Severity, why: &str) {
+        let (node, outcome) = (self.node_name(), &self.status.outcome);
+        let what = match outcome.parse() {
+            Ok(Outcome::NodeNotBack) => "it did not come back",
+            Ok(Outcome::NodeDidNotReboot) => "it did not reboot",
+            Ok(Outcome::ActionFailed) => "the action failed",
+            Ok(Outcome::NotSettled) => "the cluster did not recover",
+            Ok(Outcome::NodeOnHold) => "a user put it on hold",
+            _ => "it failed verification",
+        };
+        let cordon = if self.status.cordon_off_at.is_some() { "is not cordoned by maint" } else { "stays cordoned" };
+        let held = Notification::new(MessageKind::Held, severity, format!("{node} is held: {what}"))
+            .clauses(&format!("{outcome}: {why}"))
+            .lines(self.dns_outage())
+            .line(format!("{node} {cordon}, and no other run starts"))
+            .needs_action(true)
+            .reason(self.cause())
+            .next_step(self.next_step().unwrap_or_else(|| NextStep::required("Details", self.show_command())))
+            .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
+        self.notify(held);
+    }
+
+    /// Reports the result, which resolves every open notification of the run.
+    pub(super) fn notify_ended(&mut self, phase: Phase, why: &str) {
+        let mut ended = match (phase, self.status.outcome.parse()) {
+            // The newer request sends its own notifications.
+            (_, Ok(Outcome::Superseded)) => return,
+            (Phase::Succeeded, _) => self.succeeded(),
+            _ => self.not_maintained(phase, why),
+        };
+        ended = ended.lines(self.status.warnings.iter().map(|warning| format!("warning: {warning}")));
+        // A cordon that is left keeps workloads and storage off the node.
+        let is_left_cordoned = self.status.node.as_ref().is_some_and(|node| !node.was_unschedulable)
+            && self.status.outcome != Outcome::NodeOnHold.as_str()
+            && matches!(self.target(), Target::Found(node) if node.unschedulable);
+        ended = ended.needs_action(is_left_cordoned);
+        ended = match self.next_step() {
+            Some(step) => ended.next_step(step),
+            None if ended.severity == Severity::Info => ended,
+            None => ended.command(self.show_command()),
+        };
+        let ended = ended.resolves(notification::open(&self.status.outbox));
+        self.notify(ended);
+    }
+
+    fn succeeded(&self) -> Notification {
+        let (node, status) = (self.node_name(), &self.status);
+        let is_accepted = status.outcome == Outcome::AcceptedUnproven.as_str();
+        let verdict = match status.outcome.parse() {
+            Ok(Outcome::AcceptedUnproven) => "was accepted without verification",
+            Ok(Outcome::RebootedElsewhere) => "rebooted outside maint and is verified",
+            _ if status.reboots => "is rebooted and verified",
+            _ => "is maintained and verified",
+        };
+        let (severity, warnings) = match status.warnings.len() {
+            0 => (Severity::Info, String::new()),
+            _ if is_accepted => (Severity::Warning, String::new()),
+            number => (Severity::Warning, format!(", {}", count(number, "warning"))),
+        };
+        let end_of_hold = if is_accepted { "no longer" } else { "resolved: the run was" };
+        let seconds = notification::started_at(status).map(|at| self.input.now.duration_since(at).as_secs());
+        let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
+        let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
+        Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}"))
+            .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
+            .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
+            .lines(notification::kernel_change(status))
+            .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
+            .lines(status.dns.as_ref().map(ToString::to_string))
+            .lines(status.canary.as_ref().map(|canary| canary.message.clone()).filter(|message| !message.is_empty()))
+    }
+
+    fn not_maintained(&self, phase: Phase, why: &str) -> Notification {
+        let (node, outcome) = (self.node_name(), &self.status.outcome);
+        let (severity, headline) = match outcome.parse() {
+            Ok(Outcome::WishWithdrawn) => (Severity::Info, format!("{node} no longer requests a reboot")),
+            Ok(Outcome::AcceptedUnproven) => (Severity::Warning, format!("{node} was cancelled without verification")),
+            _ => (Severity::Warning, format!("{node} was not maintained ({outcome})")),
+        };
+        let is_schedulable = matches!(self.target(), Target::Found(node) if !node.unschedulable);
+        let stops_window = phase == Phase::Failed && self.status.window.is_some();
+        Notification::new(MessageKind::BackedOut, severity, headline)
+            .clauses(why)
+            .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
+            .lines(self.dns_outage())
+            .lines((is_schedulable && self.status.node.is_some()).then(|| format!("{node} is schedulable")))
+            .lines(stops_window.then(|| "no other run starts in this window".to_owned()))
+            .reason(self.cause())
+    }
+
+    /// Repeats the notification that the run waits on, and expires a go that no longer applies.
+    pub(super) fn remind(&mut self) {
+        let (now, phase) = (self.input.now, self.status.phase.effective());
+        if !self.awaits_action() {
+            let contents = self.status.outbox.iter_mut().filter_map(|entry| entry.content.as_mut());
+            for content in contents.filter(|content| content.expires_at.instant().is_some_and(|at| at > now)) {
+                content.expires_at = Time::from(now);
+            }
+        }
+        let is_untouched = || matches!(self.target(), Target::Found(node) if Self::is_ready(node));
+        let last = match phase {
+            Phase::Held => self.open_notifications(MessageKind::Held).last().cloned(),
+            Phase::Returning if self.awaits_action() && is_untouched() && self.halt().is_free() => {
+                // Release 0.1.0 stored no expiry.
+                self.open_notifications(MessageKind::Go).filter(|go| go.content.is_some()).last().cloned()
+            }
+            Phase::BackingOut if self.closing().is_some() => self.open_for(MessageKind::Held, SLOW_CLOSING).pop(),
+            _ if phase.is_terminal() && self.has_finalizer() => {
+                self.open_for(MessageKind::BackedOut, SLOW_CLOSING).pop()
+            }
+            _ => None,
+        };
+        let Some(last) = last else { return };
+        let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
+        let first = notification::first_reminder_seconds(&last, self.input.settings);
+        let first = if phase == Phase::Returning { first.min(GO_REMINDER_SECONDS) } else { first };
+        if notification::is_reminder_due(&last, since, first, now)
+            && let Some(again) = Notification::of(&last, &format!("{} is held", self.node_name()))
+        {
+            self.notify(again.reminder(since, now).resolves([&last]));
+        }
+    }
+
+    /// Whether a go still applies: the run waits for the action, and nothing shows that it was performed or withdrawn.
+    fn awaits_action(&self) -> bool {
+        let spec = &self.input.record.spec;
+        let has_rebooted = matches!(self.target(), Target::Found(node) if self.has_new_boot(node));
+        self.status.phase == Phase::Returning
+            && spec.action_done.is_none()
+            && spec.cancel.is_none()
+            && !self.is_deleted()
+            && !has_rebooted
+    }
+}
+
+/// The reason of the notifications about a withdrawn grant that kured could still act on.
+pub(super) const SLOW_CLOSING: &str = "GrantStillOpen";

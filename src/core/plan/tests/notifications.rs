@@ -1,0 +1,148 @@
+//! What the notifications of a run say, what they resolve, and when they are repeated.
+
+use super::after_commit::not_ready;
+use super::simulation::{Simulation, operator_command};
+use super::table::*;
+use super::world::later;
+use crate::api::Phase::{Held, Returning, Settling, Verifying};
+use crate::api::Time;
+use crate::api::record::{Content, MaintenanceSpec};
+use crate::notification::open;
+
+fn contents(sim: &Simulation) -> Vec<Content> {
+    sim.status().outbox.into_iter().map(|entry| entry.content.expect("content")).collect()
+}
+
+fn open_ids(sim: &Simulation) -> Vec<String> {
+    open(&sim.status().outbox).map(|entry| entry.id.split_once('/').expect("an ID").1.to_owned()).collect()
+}
+
+fn wait(sim: &mut Simulation, seconds: i64) {
+    sim.scene.now = later(sim.scene.now, seconds);
+    sim.advance();
+}
+
+#[test]
+fn a_good_run_reports_its_start_and_its_evidence() {
+    let mut sim = Simulation::new(reboot());
+    sim.run();
+    let [started, finished] = &contents(&sim)[..] else { panic!("{}", sim.messages()) };
+    assert_eq!(started.headline, "worker2 is being maintained (reboot)");
+    assert_eq!((finished.headline.as_str(), finished.outcome.as_str()), ("worker2 is rebooted and verified", "Proven"));
+    let subjects: Vec<&str> = finished.lines.iter().filter_map(|line| line.split(' ').next()).collect();
+    assert_eq!(subjects, ["took", "kernel", "matrix", "DNS"], "{finished:?}");
+    assert!(!started.needs_action && !finished.needs_action && finished.command.is_empty());
+}
+
+#[test]
+fn a_held_run_is_repeated_until_any_end_resolves_it() {
+    let ends: [(fn(&mut Simulation), &str, &str); 3] = [
+        (repair_path, "is rebooted and verified", "resolved: the run was held (KubeletUnreachable)"),
+        (
+            |sim| sim.edit_spec(|spec| spec.resume = operator_command(true)),
+            "was accepted without verification",
+            "no longer held (KubeletUnreachable)",
+        ),
+        (
+            |sim| sim.edit_spec(|spec| spec.cancel = operator_command(true)),
+            "was cancelled without verification",
+            "no longer held (KubeletUnreachable)",
+        ),
+    ];
+    for (event, verdict, line) in ends {
+        let mut sim = Simulation::new(reboot());
+        sim.run_until(Returning, 0);
+        break_path(&mut sim);
+        sim.run_until(Held, 1);
+        wait(&mut sim, 14_000);
+        assert_eq!(open_ids(&sim), ["1/held"]);
+        wait(&mut sim, 400);
+        assert_eq!(open_ids(&sim), ["2/held"]);
+        let reminder = &contents(&sim)[2];
+        assert_eq!(reminder.headline, "worker2 is held: it failed verification (reminder)");
+        assert!(reminder.needs_action && reminder.reason == "KubeletUnreachable" && !reminder.command.is_empty());
+        event(&mut sim);
+        for _ in 0..200 {
+            if sim.phase().is_terminal() {
+                break;
+            }
+            sim.advance();
+            if sim.phase() == Settling {
+                repair_path(&mut sim);
+            }
+        }
+        let last = contents(&sim).pop().expect("a result");
+        assert_eq!(last.headline, format!("worker2 {verdict}"), "{}", sim.describe());
+        assert!(last.lines.iter().any(|one| one == line), "{last:?}");
+        assert!(open_ids(&sim).iter().all(|id| !id.ends_with("/held")), "{last:?}");
+    }
+}
+
+#[test]
+fn a_go_names_the_action_and_expires_with_the_run() {
+    for (scope, action) in
+        [("reboot", "reboot it"), ("power-off", "power it off"), ("service-restart", "restart its service")]
+    {
+        let mut sim = Simulation::new(MaintenanceSpec { scope: scope.into(), ..idle_operator() });
+        sim.run_until(Returning, 1);
+        let go = &contents(&sim)[1];
+        assert_eq!(go.headline, format!("worker2 is ready: {action} now"));
+        assert_eq!((go.needs_action, go.command.as_str()), (true, "maint done worker2-1"));
+        assert_eq!(Some(&go.expires_at), sim.status().deadline.as_ref());
+        sim.run_until(Held, 0);
+        assert_eq!(open_ids(&sim), ["2/held"]);
+    }
+}
+
+#[test]
+fn a_go_expires_as_soon_as_it_is_followed_or_withdrawn() {
+    let mut followed = Simulation::new(operator());
+    followed.run_until(Verifying, 0);
+    let mut cancelled = Simulation::new(idle_operator());
+    cancelled.run_until(Returning, 0);
+    cancel(&mut cancelled);
+    cancelled.advance();
+    assert_eq!(open_ids(&cancelled), ["2/go"]);
+    for sim in [followed, cancelled] {
+        assert!(contents(&sim)[1].expires_at <= Time::from(sim.scene.now), "{}", sim.describe());
+    }
+}
+
+#[test]
+fn a_go_is_repeated_only_while_the_node_is_untouched() {
+    let events: [(fn(&mut Simulation), &str); 3] = [(|_| {}, "2/go"), (not_ready, "1/go"), (halt, "1/go")];
+    for (event, expected) in events {
+        let mut sim = Simulation::new(idle_operator());
+        sim.scene.settings.run.return_timeout_seconds = 1_200;
+        sim.run_until(Returning, 0);
+        event(&mut sim);
+        wait(&mut sim, 600);
+        assert_eq!(open_ids(&sim), [expected]);
+        assert_eq!(Some(contents(&sim).pop().expect("a go").expires_at), sim.status().deadline);
+    }
+}
+
+#[test]
+fn a_request_retains_what_blocked_it_while_it_could_start() {
+    let mut sim = Simulation::new(reboot());
+    sim.scene.settings.windows = crate::config::Settings::parse(
+        "windows = [{ name = 'night', days = ['mon'], start = '00:30', end = '05:00', zone = 'UTC' }]",
+        "test",
+    )
+    .expect("a window")
+    .windows;
+    // A halt is a cause. The node that is down is also one, but it ranks lower.
+    other_down(&mut sim);
+    halt(&mut sim);
+    sim.advance();
+    let waited = sim.status().waited.expect("a cause");
+    assert_eq!((waited.reason.as_str(), waited.needs_action), ("Halted", true));
+    other_up(&mut sim);
+    unhalt(&mut sim);
+    for (time, finding) in [("04:59:50", "WindowTooShort"), ("05:10:00", "OutsideWindow")] {
+        sim.scene.now = format!("2026-11-30T{time}Z").parse().expect("a time");
+        sim.advance();
+        assert!(sim.status().findings.iter().any(|one| one.reason == finding), "{}", sim.describe());
+        assert_eq!(sim.status().waited.as_ref(), Some(&waited));
+    }
+}

@@ -1,0 +1,90 @@
+//! The requests that a window did not serve, and the cause for each.
+
+use jiff::Timestamp;
+
+use super::WindowInput;
+use crate::api::record::{Maintenance, SkippedNode, WaitRecord};
+use crate::api::{GateId, Phase, Reason, Time, Trigger};
+use crate::notification::earlier_hold;
+
+/// A waiting node.
+pub(super) struct Skipped {
+    pub(super) reported: SkippedNode,
+    /// What the cause is about. Nodes with the same reason and object share their cause.
+    pub(super) object: String,
+}
+
+/// The unattended requests that are still pending, oldest first.
+pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
+    let (ends, stopped) = (input.span.ends_at.instant().unwrap_or(input.now), stopped_by(input));
+    let mut found: Vec<Skipped> = input
+        .records
+        .iter()
+        .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
+        // A request created after the window closed does not belong to it.
+        .filter(|record| requested_at(record).is_none_or(|at| at < ends))
+        .map(|record| skip(record, cause(input, record, stopped.as_deref())))
+        .collect();
+    found.sort_by_cached_key(|one| (one.reported.asked_at.clone(), one.reported.record.clone()));
+    found
+}
+
+fn requested_at(record: &Maintenance) -> Option<Timestamp> {
+    record.metadata.creation_timestamp.as_ref().map(|time| time.0)
+}
+
+/// Names the run that stopped this occurrence by failing or being held, if any.
+fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
+    input.records.iter().find_map(|record| {
+        let status = record.status.as_ref()?;
+        status.window.as_ref().filter(|window| window.opening == input.span.opening)?;
+        let what = match record.phase() {
+            Phase::Failed => format!("failed ({})", status.outcome),
+            Phase::Held => format!("is held ({})", status.outcome),
+            _ => format!("was {}", earlier_hold(status)?),
+        };
+        Some(format!("the run on {} {what}, so no other run started", record.spec.node_name))
+    })
+}
+
+/// What the request recorded while the window was open.
+fn cause(input: &WindowInput<'_>, record: &Maintenance, stopped: Option<&str>) -> WaitRecord {
+    let waited = record.status.as_ref().and_then(|status| status.waited.clone());
+    let waited = waited.filter(|waited| waited.ends_at.instant() > input.span.starts_at.instant());
+    let of_window = |reason: Reason, message: &str| WaitRecord {
+        gate: GateId::Window.to_string(),
+        reason: reason.to_string(),
+        message: message.to_owned(),
+        ..WaitRecord::default()
+    };
+    let reason = waited.as_ref().and_then(|waited| waited.reason.parse::<Reason>().ok());
+    match (reason, stopped, waited) {
+        (Some(Reason::WindowStopped | Reason::WindowTooShort), Some(why), _) | (_, Some(why), None) => {
+            of_window(Reason::WindowStopped, why)
+        }
+        (Some(Reason::WindowTooShort), None, _) => {
+            of_window(Reason::WindowTooShort, "too little of the window was left when maint evaluated the request")
+        }
+        (_, _, Some(waited)) => waited,
+        (_, None, None) => WaitRecord {
+            message: "maint did not evaluate the request while the window was open".to_owned(),
+            ..WaitRecord::default()
+        },
+    }
+}
+
+fn skip(record: &Maintenance, cause: WaitRecord) -> Skipped {
+    let object = if cause.object.is_empty() { cause.message.clone() } else { cause.object };
+    let reported = SkippedNode {
+        record: record.metadata.name.clone().unwrap_or_default(),
+        node: record.spec.node_name.clone(),
+        asked_at: requested_at(record).map(Time::from).unwrap_or_default(),
+        blocked_since: record.status.as_ref().and_then(|status| status.blocked_since.clone()).unwrap_or_default(),
+        would_have_started: cause.reason == Reason::ObserveMode.as_str(),
+        needs_action: cause.needs_action,
+        gate: cause.gate,
+        reason: cause.reason,
+        message: cause.message,
+    };
+    Skipped { reported, object }
+}

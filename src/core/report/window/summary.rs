@@ -1,0 +1,162 @@
+//! The verdict line and the notification of a window report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::skipped::Skipped;
+use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
+use crate::api::{MessageKind, NextStep};
+use crate::notification::{Notification, Severity, clauses, earlier_hold, kernel_change};
+use crate::text::{count, duration, list, sanitize};
+use crate::windows::{self, Occurrence};
+
+/// Maximum number of names in a list, and of lines about nodes. A notification must be readable on a phone.
+const MAX_NOTIFIED: usize = 8;
+/// A longer headline counts the nodes instead of naming them.
+const MAX_HEADLINE_CHARS: usize = 60;
+
+impl NodeResult {
+    const fn label(self) -> &'static str {
+        match self {
+            Self::Held => "held",
+            Self::Failed => "not maintained",
+            Self::Unverified => "not verified",
+            Self::Cancelled => "cancelled",
+            Self::InProgress => "in progress",
+            Self::Verified => "verified",
+            Self::WouldHaveStarted => "would have started",
+            Self::Waiting => "waiting",
+        }
+    }
+}
+
+/// The nodes by result. Each node appears once: with its last run, or else as waiting.
+fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a str>> {
+    let runs = results.last_runs().into_iter().map(|run| (NodeResult::of(&run.reported), run.reported.node.as_str()));
+    let skipped = results.skipped.iter().map(|Skipped { reported, .. }| {
+        let result = if reported.would_have_started { NodeResult::WouldHaveStarted } else { NodeResult::Waiting };
+        (result, reported.node.as_str())
+    });
+    let (mut seen, mut groups) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+    for (result, node) in runs.chain(skipped).filter(|(_, node)| seen.insert(*node)) {
+        groups.entry(result).or_default().push(node);
+    }
+    groups.values_mut().for_each(|nodes| nodes.sort_unstable());
+    groups
+}
+
+/// The verdict line of the status.
+pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdict: WindowVerdict) -> String {
+    let part = |(result, nodes): (NodeResult, Vec<&str>)| {
+        let label = if result == NodeResult::Verified { "maintained and verified" } else { result.label() };
+        format!("{} {label} ({})", count(nodes.len(), "node"), list(&nodes, MAX_NOTIFIED))
+    };
+    let mut parts: Vec<String> = nodes_by_result(results).into_iter().map(part).collect();
+    if parts.is_empty() {
+        parts.push("no maintenance was requested".to_owned());
+    }
+    let mode = match (verdict, results.skipped.first()) {
+        (WindowVerdict::Observed, None) => "observe mode started no run; ".to_owned(),
+        (WindowVerdict::Observed, Some(oldest)) => {
+            format!("observe mode has blocked kured since {}; ", oldest.reported.asked_at)
+        }
+        _ => String::new(),
+    };
+    sanitize(&format!("{}: {mode}{}", input.span.opening, parts.join("; ")))
+}
+
+fn headline(results: &Results<'_>) -> String {
+    let groups = nodes_by_result(results);
+    let with = |subject: fn(&[&str]) -> String| {
+        let parts = groups.iter().map(|(result, nodes)| format!("{} {}", subject(nodes), result.label()));
+        format!("window report: {}", parts.collect::<Vec<_>>().join("; "))
+    };
+    match with(|nodes| list(nodes, MAX_NOTIFIED)) {
+        _ if groups.is_empty() => "window report: nothing to do".to_owned(),
+        named if named.chars().count() <= MAX_HEADLINE_CHARS => named,
+        _ => with(|nodes| nodes.len().to_string()),
+    }
+}
+
+/// One line for each node that had a run and for each cause of waiting, then the backlog and the next window.
+pub(super) fn notification(
+    input: &WindowInput<'_>,
+    results: &Results<'_>,
+    verdict: WindowVerdict,
+    next: Option<&Occurrence>,
+) -> Notification {
+    let mut runs = results.last_runs();
+    runs.sort_by_key(|run| NodeResult::of(&run.reported));
+    let (verified, others): (Vec<&WindowRun<'_>>, Vec<&WindowRun<'_>>) =
+        runs.iter().copied().partition(|run| NodeResult::of(&run.reported) == NodeResult::Verified);
+    let mut lines: Vec<String> = others.iter().copied().map(run_line).collect();
+    // The line of a run that did not succeed also explains why its node is waiting again.
+    let has_line = |one: &&Skipped| others.iter().any(|run| run.reported.node == one.reported.node);
+    lines.extend(cause_lines(results.skipped.iter().filter(|one| !has_line(one))));
+    lines.extend(verified.into_iter().map(run_line));
+    if lines.len() > MAX_NOTIFIED {
+        let more = lines.split_off(MAX_NOTIFIED).len();
+        lines.push(format!("and {more} more"));
+    }
+    let backlog = results.skipped.first().map(|oldest| {
+        let age = oldest.reported.asked_at.instant().map(|at| input.now.duration_since(at).as_secs());
+        let age = age.map_or_else(String::new, |age| format!(", waiting for up to {}", duration(age)));
+        format!("backlog: {}{age}", count(results.skipped.len(), "node"))
+    });
+    let stuck = results.skipped.iter().map(|one| &one.reported).find(|one| one.needs_action);
+    let step = others.iter().find_map(|run| run.record.next_steps().into_iter().next());
+    let of_stuck = stuck.map(|one| NextStep::required("Fix the cause; see", format!("maint explain {}", one.reason)));
+    let step = step.into_iter().chain(of_stuck).min_by_key(|step| !step.required);
+    let is_problem = verdict == WindowVerdict::Attention || stuck.is_some();
+    let severity = if is_problem { Severity::Warning } else { Severity::Info };
+    let report = Notification::new(MessageKind::Report, severity, headline(results))
+        .lines(lines)
+        .lines(backlog)
+        .lines(next.map(|next| format!("next window: {}", windows::local(next.starts_at, &next.zone))));
+    match step {
+        Some(step) => report.next_step(step),
+        None if verdict == WindowVerdict::Quiet => report,
+        None => report.command(format!("maint report {}", window_report_name(input.span))),
+    }
+}
+
+fn first_clause(message: &str) -> &str {
+    clauses(message).first().copied().unwrap_or_default()
+}
+
+fn run_line(WindowRun { reported: run, record }: &WindowRun<'_>) -> String {
+    let status = record.status.clone().unwrap_or_default();
+    let result = NodeResult::of(run);
+    let (node, label, took) = (&run.node, result.label(), duration(run.seconds));
+    let mut parts = vec![match result {
+        NodeResult::Verified => format!("{node} {label} in {took}"),
+        NodeResult::InProgress => format!("{node} {label} for {took} ({})", run.phase),
+        NodeResult::Unverified => format!("{node} {label}: a user accepted it without verification"),
+        _ => format!("{node} {label} ({}): {}", run.outcome, first_clause(&run.message)),
+    }];
+    parts.extend(earlier_hold(&status).filter(|_| run.was_held).map(|held| format!("was {held}")));
+    if result == NodeResult::Verified {
+        parts.extend(kernel_change(&status));
+        parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
+    }
+    parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
+    parts.join(", ")
+}
+
+/// One line for each cause, with all the nodes that share it.
+fn cause_lines<'a>(skipped: impl Iterator<Item = &'a Skipped>) -> Vec<String> {
+    let mut causes: BTreeMap<(bool, &str, &str), Vec<&Skipped>> = BTreeMap::new();
+    for one in skipped {
+        let key = (!one.reported.needs_action, one.reported.reason.as_str(), one.object.as_str());
+        causes.entry(key).or_default().push(one);
+    }
+    let line = |group: Vec<&Skipped>| {
+        let first = &group.first()?.reported;
+        let nodes = list(group.iter().map(|one| &one.reported.node).collect::<BTreeSet<_>>(), MAX_NOTIFIED);
+        Some(match first.reason.as_str() {
+            _ if first.would_have_started => format!("{nodes} passed all gates, but the mode is observe"),
+            "" => format!("{nodes} skipped: {}", first.message),
+            reason => format!("{nodes} skipped ({reason}): {}", first_clause(&first.message)),
+        })
+    };
+    causes.into_values().filter_map(line).collect()
+}
