@@ -19,6 +19,7 @@ mod testing;
 mod verification;
 pub(crate) mod views;
 mod window;
+mod window_report;
 mod write_rate;
 
 use std::collections::BTreeMap;
@@ -249,6 +250,8 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S20", "history-append-only",
         "timelines, notifications and final states are never rewritten", reporting::history_append_only),
     always("S21", "write-rate-limited", "the number and rate of writes are bounded", write_rate::write_rate_limited),
+    always("S22", "report-is-true",
+        "a window report states only what happened, and omits no run or request", window_report::report_is_true),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -319,6 +322,7 @@ mod tests {
         ("timeout-never-passes", verification::tests::TIMEOUT_NEVER_PASSES),
         ("history-append-only", reporting::tests::HISTORY_APPEND_ONLY),
         ("write-rate-limited", write_rate::tests::WRITE_RATE_LIMITED),
+        ("report-is-true", window_report::tests::REPORT_IS_TRUE),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),

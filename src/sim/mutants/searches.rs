@@ -69,5 +69,6 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::ForgetsHistory, Plain("drain"), 1),
     search(Mutant::ShowsSecrets, Kured("nobody-hears"), 1),
     search(Mutant::NeverReports, Kured("in-order"), 1),
+    search(Mutant::ReportsAllVerified, Kured("drain-fails"), 1),
     search(Mutant::WritesAllTheTime, Plain("drain"), 1),
 ];
