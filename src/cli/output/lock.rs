@@ -173,7 +173,7 @@ fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
         .created
         .map_or_else(|| ", no creation time".to_owned(), |at| format!(", held for {}", format_age(at, now)));
     let expired = if holder.expired { ", expired" } else { "" };
-    let cordoned = if holder.unschedulable == Some(true) { ", stays cordoned" } else { "" };
+    let cordoned = if holder.unschedulable == Some(true) && !holder.ours { ", kured will not uncordon it" } else { "" };
     format!("{who}{age}{expired}{cordoned}")
 }
 

@@ -97,11 +97,11 @@ names! {
         WishWithdrawn = "WishWithdrawn",
         /// The Maintenance was deleted.
         RecordDeleted = "RecordDeleted",
-        /// kured released its lock without rebooting, because its drain or reboot command failed.
+        /// kured released its lock without rebooting, because its drain failed.
         KuredDrainFailed = "KuredDrainFailed",
         /// The action could not be started.
         ActionNotStarted = "ActionNotStarted",
-        /// The action reported failure.
+        /// The action reported failure, or kured released its lock without a reboot.
         ActionFailed = "ActionFailed",
         /// The node did not come back in time.
         NodeNotBack = "NodeNotBack",

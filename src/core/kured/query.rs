@@ -223,9 +223,9 @@ fn deny_for_phase(node: &str, record: &Maintenance, status: &MaintenanceStatus) 
             QueryDecision::deny(format!("{node} is being cordoned and will be drained before it reboots"))
         }
         Phase::Draining => {
-            let left = status.drain.as_ref().map_or(0, |drain| drain.left);
+            let left = status.drain.as_ref().map(|drain| format!(", {} left", crate::text::count(drain.left, "pod")));
             let why = blocking_finding(status).map_or_else(String::new, |why| format!("; waiting: {why}"));
-            QueryDecision::deny(format!("{node} is being drained, {} left{why}", crate::text::count(left, "pod")))
+            QueryDecision::deny(format!("{node} is being drained{}{why}", left.unwrap_or_default()))
         }
         Phase::Returning => QueryDecision::deny(format!("{node} is committed to its reboot and has not returned yet")),
         Phase::Verifying | Phase::Uncordoning | Phase::Settling => {

@@ -62,7 +62,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     // A rollback never ends as Succeeded, whatever the status contains.
     let ends_as = if run.status.ends_as == Phase::Cancelled { Phase::Cancelled } else { Phase::Failed };
     let (outcome, why) = (run.status.outcome.clone(), rollback_cause(run));
-    if run.closing().is_some() {
+    if run.closing().is_some_and(|closing| closing.taken_at.is_some() && !run.is_spent(closing, node)) {
         let until = run.until_spent();
         run.warn(format!("maint holds kured's lock {until}"));
     }

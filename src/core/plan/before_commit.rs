@@ -198,7 +198,8 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
         });
         if first {
             run.status.offered_at = Some(Time::from(now));
-            run.note(format!("gates passed: the action may start on boot {}", node.boot_id));
+            let boot = if run.status.reboots { format!(" on boot {}", node.boot_id) } else { String::new() };
+            run.note(format!("gates passed: the action may start{boot}"));
             if external && !run.input.record.spec.command_waits {
                 // The operator may act at any time after this notification.
                 commit(run, "the operator was notified to proceed");

@@ -127,7 +127,9 @@ pub(super) fn is_closed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
         run.status.message = format!("waiting {}: it released its lock and may still be acting", run.until_spent());
     } else {
         let why = ours.blocker.map_or_else(|| "taking its lock".to_owned(), |why| format!("{why} ({LOCK_HINT})"));
-        run.status.message = format!("closing kured's grant; the node stays cordoned until then: {why}");
+        let cordon =
+            if node.is_some_and(|node| node.unschedulable) { "; the node stays cordoned until then" } else { "" };
+        run.status.message = format!("closing kured's grant{cordon}: {why}");
         run.effects.extend(ours.take);
     }
     run.requeue_in(FAST_POLL_SECONDS);

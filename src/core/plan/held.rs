@@ -5,7 +5,7 @@
 use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, NodeCleanup, canary, failure, labels, returning, settle, verify};
-use crate::api::{Moment, Outcome, Phase};
+use crate::api::{Action, Moment, Outcome, Phase};
 use crate::config::WhenHealed;
 use crate::facts::Node;
 use crate::mutant;
@@ -73,6 +73,11 @@ fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: boo
     if !accept && failure::can_retry(run.input.record) && Run::is_ready(node) && is_same_boot {
         return failure::retry(run, by);
     }
+    if !accept && let Some(why) = nothing_to_verify(run, node) {
+        // Verification would only time out and notify again, and meanwhile the run could not be cancelled.
+        run.acknowledge_resume();
+        return run.enter(Phase::Held, format!("{by} resumed the run, but {why}"));
+    }
     if !accept {
         run.acknowledge_resume();
         canary::resume(run);
@@ -96,6 +101,16 @@ fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: boo
     }
     run.acknowledge_resume();
     accept_unverified(run, by);
+}
+
+/// Why a node that has not returned cannot be verified yet.
+fn nothing_to_verify(run: &Run<'_>, node: &Node) -> Option<&'static str> {
+    let needs_manual_reboot = run.status.reboots && !run.has_new_boot(node) && run.action() == Ok(Action::External);
+    match (run.status.returned_at.is_some(), Run::is_ready(node)) {
+        (false, false) => Some("the node is not Ready"),
+        (false, true) if needs_manual_reboot => Some("the node has not rebooted"),
+        _ => None,
+    }
 }
 
 /// Continues as if verification had passed.

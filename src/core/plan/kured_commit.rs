@@ -111,7 +111,8 @@ fn void_commit(run: &mut Run<'_>, node: &Node, grants: i64) {
     if grants == 0 || grants >= MAX_GRANTS {
         let times = if grants > 1 { " for the second time" } else { "" };
         let why = format!("kured released its lock{times} without a reboot; {logs}");
-        return run.back_out(Outcome::KuredDrainFailed, Phase::Failed, why);
+        // kured uncordons after a failed drain, so it either restarted or its reboot command failed.
+        return run.back_out(Outcome::ActionFailed, Phase::Failed, why);
     }
     run.enter(
         Phase::Acting,

@@ -15,6 +15,7 @@ mod happy;
 mod incidents;
 mod kured;
 mod kured_flags;
+mod next_steps;
 mod notifications;
 mod placement;
 mod properties;

@@ -170,5 +170,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
         return settle::finish_with_existing_cordon(run, node);
     }
     let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
-    run.enter(Phase::Uncordoning, format!("verified: matrix {matrix}"));
+    let has_excused = run.status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty());
+    let excused = if has_excused { "; the other paths do not count against this node" } else { "" };
+    run.enter(Phase::Uncordoning, format!("verified: matrix {matrix}{excused}"));
 }

@@ -287,7 +287,7 @@ fn last_passed_sweep_and_shape_are_reported() {
     let input = Sweeps { last_green: Some(&green), ..sweeps(&servers, &matrix) };
     let report = MatrixReport::new(&input, source(), at());
     let text = text(&report, MatrixStyle::default());
-    assert!(text.contains("\nthe service last found all paths reachable at 2026-02-28T23:00:00Z (9/9)\n"), "{text}");
+    assert!(text.contains("\nthe service last recorded all paths reachable at 2026-02-28T23:00:00Z (9/9); it does so every 10m at most\n"), "{text}");
     let json = serde_json::to_value(&report).expect("JSON");
     assert_eq!((json["shape"].as_str(), json["suspects"][0]["shape"].as_str()), (Some("column"), Some("column")));
     assert_eq!(json["suspects"][0]["pairs"][2], serde_json::json!({"server": "n3", "node": "n3"}));

@@ -255,7 +255,13 @@ impl MatrixRenderer<'_> {
         }
         if let Some(green) = &report.last_green {
             let at = green.at.strftime("%Y-%m-%dT%H:%M:%SZ");
-            line(text, &format!("the service last found all paths reachable at {at} ({})", sanitize(&green.line)));
+            line(
+                text,
+                &format!(
+                    "the service last recorded all paths reachable at {at} ({}); it does so every 10m at most",
+                    sanitize(&green.line)
+                ),
+            );
         }
         line(text, "maint only reports problems; nothing was restarted");
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);

@@ -140,7 +140,11 @@ fn estimate_counts_the_rounds_of_the_slowest_queue() {
         assert_eq!(found.estimate_seconds, Some(expected), "{row}:\n{found}");
     }
     let long = plan(&Cluster { pods: vec![grace("web-0", json!({}), 7200)], ..Cluster::default() });
-    assert!(long.verdict_line().ends_with("about 2h, which exceeds the 30m timeout"), "{}", long.verdict_line());
+    assert!(
+        long.verdict_line().ends_with("about 2h if each uses its full grace period (the timeout is 30m)"),
+        "{}",
+        long.verdict_line()
+    );
 }
 
 #[test]

@@ -29,7 +29,7 @@ impl DrainPlan {
         }
         let estimate = self.estimate_seconds.unwrap_or_default();
         let late = if estimate > self.deadline_seconds {
-            format!(", which exceeds the {} timeout", duration(self.deadline_seconds))
+            format!(" if each uses its full grace period (the timeout is {})", duration(self.deadline_seconds))
         } else {
             String::new()
         };

@@ -334,10 +334,8 @@ pub(super) fn check_drain_policy(
     match view.cluster.settings.drain_policy() {
         Ok((policy, policy_name)) if refuses(policy) => {
             let what = format!("would block the drain of {target}: {place}, and node-drain-policy is {policy_name}");
-            let evidence = vec![
-                view.evidence(format!("healthy replicas outside {target} on schedulable nodes"), "0", ">= 1"),
-                Evidence::new("Setting node-drain-policy", "value", policy_name, "allow-if-replica-is-stopped"),
-            ];
+            let evidence =
+                vec![view.evidence(format!("healthy replicas outside {target} on schedulable nodes"), "0", ">= 1")];
             Some(view.problem(Status::Block, reason, &what, evidence))
         }
         Ok(_) => None,

@@ -168,6 +168,7 @@ impl Scene {
                 self.scheduled.push((due, Scheduled::PodGone(number.expect("a number"))));
                 EvictionResponse::Accepted
             }
+            (Pods::Forbidden, Some(_)) => EvictionResponse::Forbidden { message: "forbidden".to_owned() },
             (Pods::Stay, Some(_)) => {
                 let message = "Cannot evict pod as it would violate the pod's disruption budget.".to_owned();
                 EvictionResponse::RefusedByBudget { budget: None, message, retry_after_seconds: None }

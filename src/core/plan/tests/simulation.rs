@@ -92,6 +92,14 @@ impl Simulation {
         }
     }
 
+    /// Replaces the finished run with a new request in the same cluster.
+    pub(super) fn request_again(&mut self, spec: MaintenanceSpec) {
+        let mut scene = self.scene.clone();
+        scene.record = Scene::new(spec.clone()).record;
+        (scene.answers, scene.rejection) = (EvictionHistory::default(), None);
+        *self = Self { quiet_since: scene.now, scene, ..Self::new(spec) };
+    }
+
     /// `finished:info ...`
     pub(super) fn messages(&self) -> String {
         let outbox = self.status().outbox;

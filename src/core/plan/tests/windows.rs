@@ -32,7 +32,7 @@ fn closes(scene: &mut Scene) {
     window(scene, "00:30", "01:01");
 }
 
-fn closes_and_pods_stay(scene: &mut Scene) {
+pub(super) fn closes_and_pods_stay(scene: &mut Scene) {
     closes(scene);
     pods_stay(scene);
 }

@@ -26,6 +26,8 @@ pub(super) enum Pods {
     GoAfter(i64),
     /// A PodDisruptionBudget refuses the eviction.
     Stay,
+    /// RBAC refuses the eviction.
+    Forbidden,
 }
 
 /// The behavior of the cluster.

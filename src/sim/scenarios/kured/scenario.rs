@@ -166,7 +166,7 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "command-fails",
         sentinels: &["n1"],
         script: |sim| Box::pin(async { sim.kureds.break_reboot("n1", true) }),
-        ends: &[("n1", "Failed", "KuredDrainFailed"), ("n1", "Pending", "")],
+        ends: &[("n1", "Failed", "ActionFailed"), ("n1", "Pending", "")],
         order: Some(&["n1"]),
         boots: [0, 0, 0],
         grants: (2, 2),

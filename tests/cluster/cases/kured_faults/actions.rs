@@ -51,7 +51,7 @@ pub async fn reboot_fails(cluster: Arc<Cluster>) -> Result<()> {
     partners.kureds.break_reboot(NODE)?;
     let name = start_partners(&mut partners, Route::Forward).await?;
     partners.wait_locks(NODE, &name, 2).await?;
-    let record = partners.wait_end(&name, "Failed", "KuredDrainFailed").await?;
+    let record = partners.wait_end(&name, "Failed", "ActionFailed").await?;
     let output = describe_run(&record);
     ensure!(output.contains("one more grant") && output.contains("for the second time"), "{output}");
     let log = partners.log()?;
