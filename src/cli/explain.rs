@@ -1,7 +1,8 @@
-//! `maint explain`: describes a gate or a reason and what to do about it. Needs no cluster.
+//! `maint explain`: describes a gate, reason, outcome, phase or operation, and what to do about it. Needs no cluster.
 
 mod custom;
 mod runbooks;
+mod topics;
 
 use std::fmt::Write as _;
 
@@ -17,7 +18,7 @@ use super::{Common, Exit, Failure, Output, terminal};
 /// Arguments of `explain`.
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// A reason, such as LonghornVolumeRebuilding, or a gate, such as longhorn-volumes
+    /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes
     name: Option<String>,
 }
 
@@ -25,6 +26,7 @@ pub struct Explain {
 enum Subject {
     Gate(&'static GateSpec),
     Reason(Reason),
+    Topic(topics::Topic),
 }
 
 impl Explain {
@@ -46,7 +48,11 @@ impl Explain {
                     let gates = gates_of(reason);
                     let document =
                         json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbooks::of(reason)});
-                    (format_reason(reason), document)
+                    (terminal::refill(&format_reason(reason)), document)
+                }
+                Subject::Topic(topics::Topic { group, name, text }) => {
+                    let document = json!({"kind": "Topic", "group": group, "name": name, "runbook": text});
+                    (terminal::refill(&text), document)
                 }
             },
         };
@@ -62,17 +68,22 @@ impl Explain {
     }
 }
 
-/// Finds a gate or a reason, ignoring case.
+/// Finds a gate, reason or topic, ignoring case.
 fn find(name: &str) -> Result<Subject, Failure> {
     let reason = Reason::ALL.iter().copied().find(|reason| reason.as_str().eq_ignore_ascii_case(name));
     let gate = GateId::ALL.iter().copied().find(|gate| gate.as_str().eq_ignore_ascii_case(name)).and_then(spec_of);
     if let Some(found) = gate.map(Subject::Gate).or(reason.map(Subject::Reason)) {
         return Ok(found);
     }
+    let topics = topics::all();
     let known = GateId::ALL.iter().map(|gate| gate.as_str()).chain(Reason::ALL.iter().map(|reason| reason.as_str()));
-    let unknown = UnknownName::new("gate or reason", name, known.map(str::to_owned).collect());
+    let known = known.chain(topics.iter().map(|topic| topic.name)).map(str::to_owned).collect();
+    if let Some(topic) = topics.into_iter().find(|topic| topic.name.eq_ignore_ascii_case(name)) {
+        return Ok(Subject::Topic(topic));
+    }
+    let unknown = UnknownName::new("name", name, known);
     let nearest = unknown.nearest.map(|nearest| format!(", did you mean `{nearest}`?")).unwrap_or_default();
-    Err(Failure::usage(format!("unknown gate or reason `{name}`{nearest}\n  help: `maint explain` lists them all")))
+    Err(Failure::usage(format!("unknown name `{name}`{nearest}\n  help: `maint explain` lists them all")))
 }
 
 fn gates_of(reason: Reason) -> Vec<GateId> {
@@ -100,6 +111,12 @@ fn list() -> String {
         let _ = write!(text, "\n{title}\n");
         for reason in reasons {
             let _ = writeln!(text, "    {reason}");
+        }
+    }
+    for group in topics::all().chunk_by(|a, b| a.group == b.group) {
+        let _ = write!(text, "\n{}\n", group.first().map_or("", |topic| topic.group).to_lowercase());
+        for topic in group {
+            let _ = writeln!(text, "    {}", topic.name);
         }
     }
     text

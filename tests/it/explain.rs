@@ -1,9 +1,10 @@
 //! Tests `maint explain`.
 
-use maint_core::api::Reason;
+use maint_core::api::{Outcome, Phase, Reason};
 use maint_core::gates::GATES;
 
 use crate::support::maint;
+use crate::tidy::files;
 
 #[test]
 fn lists_every_gate_and_reason_by_default() {
@@ -34,13 +35,28 @@ fn every_gate_and_every_reason_can_be_explained() {
 }
 
 #[test]
+fn every_outcome_phase_check_and_operation_can_be_explained() {
+    let mut names: Vec<String> = Outcome::ALL.iter().map(ToString::to_string).collect();
+    names.extend(Phase::ALL.iter().map(ToString::to_string));
+    names.extend(maint_core::post_check::ids().into_iter().map(str::to_owned));
+    let operations = files("runbooks/operations", ".md");
+    names.extend(operations.iter().filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())));
+    let list = maint(&["explain"]).stdout;
+    for name in names {
+        let run = maint(&["explain", &name]);
+        assert!(run.code == 0 && run.stdout.lines().count() > 2 && list.contains(&name), "{run}");
+    }
+    assert!(maint(&["explain", "nodenotback"]).stdout.contains("console and power"));
+}
+
+#[test]
 fn ignores_case_and_suggests_the_nearest_name() {
     assert_eq!(maint(&["explain", "halted"]).code, 0);
     let rows = [("longhorn-volume", "longhorn-volumes"), ("LonghornVolumeRebuild", "LonghornVolumeRebuilding")];
     for (typo, nearest) in rows {
         let run = maint(&["explain", typo]);
         assert_eq!(run.code, 2, "{run}");
-        let expected = format!("error: unknown gate or reason `{typo}`, did you mean `{nearest}`?\n");
+        let expected = format!("error: unknown name `{typo}`, did you mean `{nearest}`?\n");
         assert!(run.stderr.starts_with(&expected), "{run}");
     }
 }
