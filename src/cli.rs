@@ -10,6 +10,7 @@ mod dump;
 mod exit;
 mod explain;
 mod follow;
+mod health;
 mod help;
 mod input;
 mod interrupt;
@@ -152,7 +153,7 @@ enum Command {
     Check(check::Check),
     /// Show the steps and timing of a node's maintenance, or which node is next (read-only)
     Plan(plan::Plan),
-    /// Check maint's setup, including kured, its lock and leftovers from earlier runs (read-only)
+    /// Check maint's installation, configuration and health, and kured's setup (read-only)
     Doctor(doctor::Doctor),
     /// Show kured's lock or remove a holder from it
     #[command(subcommand)]
@@ -175,7 +176,7 @@ enum Command {
     Resume(operator::Resume),
     /// Cancel a run
     Cancel(operator::Cancel),
-    /// Show a summary of the halt state, leader, nodes and runs
+    /// Show whether anything needs you, and the leader, nodes and runs
     Status(watch::Watch),
     /// Show the details and timeline of a run
     Show(show::Show),
@@ -196,7 +197,7 @@ enum Command {
     Release(hold::Release),
     /// Print the CustomResourceDefinitions for `kubectl apply -f -`
     Crds,
-    /// Explain a gate or a reason, or list all gates
+    /// Explain a reason, outcome, phase or gate, or list them all
     Explain(explain::Explain),
     /// Validate or show the configuration
     #[command(subcommand)]
@@ -245,7 +246,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
     match &cli.verb {
         Command::Check(check) => check.run(&cli.common).await,
         Command::Plan(plan) => Box::pin(plan.run(&cli.common)).await,
-        Command::Doctor(doctor) => doctor.run(&cli.common).await,
+        Command::Doctor(doctor) => Box::pin(doctor.run(&cli.common)).await,
         Command::Lock(lock) => Box::pin(lock.run(&cli.common)).await,
         Command::Matrix(matrix) => Box::pin(matrix.run(&cli.common)).await,
         Command::PostCheck(check) => Box::pin(check.run(&cli.common)).await,
@@ -259,7 +260,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Status(watch) => Box::pin(watch.run(&cli.common, status::run)).await,
         Command::Show(show) => show.run(&cli.common).await,
         Command::History(history) => history.run(&cli.common).await,
-        Command::Report(report) => report.run(&cli.common).await,
+        Command::Report(report) => Box::pin(report.run(&cli.common)).await,
         Command::Windows(windows) => windows.run(&cli.common).await,
         Command::Halt(halt) => halt.run(&cli.common).await,
         Command::Unhalt(who) => halt::unhalt(who, &cli.common).await,

@@ -1,14 +1,19 @@
-//! The checks of `maint doctor`. Unlike gates, they check that maint's dependencies are set up correctly and that
+//! The checks of `maint doctor`. Unlike gates, they check that maint and its dependencies are set up correctly and that
 //! nothing was left behind.
 //!
 //! Checks are grouped into families, one per file, and listed in [`FAMILIES`]. Each family is a pure function that
 //! returns results with remedies.
 
+mod access;
 mod actions;
+mod cluster;
+mod configuration;
+mod health;
 mod installation;
 mod leftovers;
 mod lock;
 mod permissions;
+mod service;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -18,9 +23,12 @@ use jiff::Timestamp;
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, Maintenance, Node, Observation};
+use crate::health::Health;
 use crate::plan::Preflight;
 
+pub use access::{Access, install_access, service_access};
 pub use actions::{DryRun, configured_pods};
+pub use configuration::lint;
 
 /// The input of a family of checks.
 #[derive(Debug, Clone, Copy)]
@@ -31,8 +39,47 @@ pub struct Input<'a> {
     pub settings: &'a Settings,
     /// The dry runs of [`configured_pods`]; empty for a dump.
     pub dry_runs: &'a [(Preflight, DryRun)],
+    /// Whether the settings are the user's or the leader's, and not the defaults.
+    pub is_configured: bool,
+    /// Whether maint is expected to be installed.
+    pub stage: Stage,
+    /// What only a live cluster provides.
+    pub live: Option<&'a Live>,
     /// The current time.
     pub now: Timestamp,
+}
+
+impl Input<'_> {
+    /// The command that runs the checks with the service's permissions and network.
+    fn in_pod(&self) -> String {
+        format!("kubectl -n {} exec deploy/maint -- /maint doctor", self.settings.namespace)
+    }
+}
+
+/// Whether maint is expected to be installed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// `maint doctor --pre`
+    BeforeInstall,
+    /// `maint doctor`
+    Installed,
+}
+
+/// What only a live cluster provides.
+#[derive(Debug, Clone)]
+pub struct Live {
+    /// The health verdict.
+    pub health: Health,
+    /// The API server's version.
+    pub kubernetes: Observation<String>,
+    /// The installed definitions of maint's resources.
+    pub crds: Observation<Vec<serde_json::Value>>,
+    /// The version that the leader published.
+    pub leader_version: Option<String>,
+    /// What RBAC denies of [`service_access`], or before the installation of [`install_access`].
+    pub denied: Observation<Vec<Access>>,
+    /// Whether the checks run in a pod, and so can reach the cluster's Services.
+    pub is_in_cluster: bool,
 }
 
 crate::api::names! {
@@ -50,6 +97,14 @@ crate::api::names! {
         Leftovers = "leftovers",
         /// The pods that request or perform a reboot.
         Actions = "actions",
+        /// The Kubernetes version, and what an installation needs.
+        Cluster = "cluster",
+        /// maint's replicas, version, CRDs and RBAC.
+        Service = "maint",
+        /// Mode, windows, receivers and alerts.
+        Configuration = "configuration",
+        /// The health verdict.
+        Health = "health",
     }
 }
 
@@ -66,8 +121,18 @@ pub struct Family {
 }
 
 /// All families, in output order.
-pub const FAMILIES: &[Family] =
-    &[permissions::FAMILY, installation::FAMILY, settings::FAMILY, lock::FAMILY, leftovers::FAMILY, actions::FAMILY];
+pub const FAMILIES: &[Family] = &[
+    permissions::FAMILY,
+    installation::FAMILY,
+    settings::FAMILY,
+    lock::FAMILY,
+    leftovers::FAMILY,
+    actions::FAMILY,
+    cluster::FAMILY,
+    service::FAMILY,
+    configuration::FAMILY,
+    health::FAMILY,
+];
 
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -113,9 +178,11 @@ pub fn sources() -> BTreeSet<SourceId> {
     FAMILIES.iter().flat_map(|family| family.reads.iter().copied()).collect()
 }
 
-/// Runs all families.
+/// Runs the families that apply at this stage.
 pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
-    FAMILIES.iter().map(|family| (family, (family.check)(input))).collect()
+    let needs_maint = [FamilyId::Actions, FamilyId::Service, FamilyId::Health];
+    let applies = |family: &&Family| input.stage == Stage::Installed || !needs_maint.contains(&family.id);
+    FAMILIES.iter().filter(applies).map(|family| (family, (family.check)(input))).collect()
 }
 
 /// Returns the valid items of a list, and adds a result for anything that could not be read.

@@ -19,6 +19,7 @@ pub mod dump;
 pub mod election;
 pub mod facts;
 pub mod gates;
+pub mod health;
 pub mod installation;
 pub mod kured;
 pub mod matrix;

@@ -227,6 +227,7 @@ const VIEWER: &[Row] = &[
     (CLUSTER, all("", "nodes"), &["list"], "cordons, holds and verified boots"),
     (CLUSTER, all("apps", "daemonsets"), &["list"], "kured's lock, and whether kured queries maint"),
     (IN_OWN, all("", "configmaps"), &["get", "list"], "halt, state and configuration"),
+    (IN_OWN, all("", "pods"), &["list"], "the health of maint's replicas"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get"], "the current leader"),
 ];
 

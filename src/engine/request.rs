@@ -6,6 +6,7 @@
 
 mod dry_run;
 mod events;
+mod inspect;
 
 use std::sync::Arc;
 

@@ -23,6 +23,8 @@ pub const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/maint/leases/ma
 pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 /// The DaemonSets.
 pub const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
+/// maint's pods.
+pub const PODS: &str = "/api/v1/namespaces/maint/pods";
 /// maint's ConfigMaps.
 pub const CONFIG_MAPS: &str = "/api/v1/namespaces/maint/configmaps";
 
@@ -46,6 +48,7 @@ impl Api {
         Self::default()
             .list("/api/v1/nodes", vec![node("worker1", json!({})), node("worker2", hold)])
             .list(CONFIG_MAPS, vec![])
+            .list(PODS, vec![])
             .list(MAINTENANCES, vec![])
             .list(REPORTS, vec![])
             .list(DAEMON_SETS, vec![])
@@ -65,12 +68,19 @@ impl Api {
     pub fn list(self, path: &str, items: Vec<Value>) -> Self {
         let kind = match path.rsplit('/').next() {
             Some("nodes") => "NodeList",
+            Some("pods") => "PodList",
             Some("configmaps") => "ConfigMapList",
             Some("daemonsets") => "DaemonSetList",
             Some("maintenancereports") => "MaintenanceReportList",
             _ => "MaintenanceList",
         };
         self.with_response(&format!("GET {path}"), 200, json!({"kind": kind, "metadata": {}, "items": items}))
+    }
+
+    /// Adds a Lease that never expires.
+    pub fn with_leader(self) -> Self {
+        let spec = json!({"holderIdentity": "maint-0", "renewTime": "2999-01-01T00:00:00.000000Z"});
+        self.with_response(&format!("GET {LEASE}"), 200, json!({"metadata": {"name": "maint"}, "spec": spec}))
     }
 
     /// Adds a Maintenance that can be listed, read and patched.

@@ -102,7 +102,10 @@ fn a_missing_or_unrecognized_verdict_is_unknown() {
         (None, 4, "? window-nightly-2026-11-30 is being generated"),
     ];
     for (verdict, code, expected) in rows {
-        let run = Api::new().list(REPORTS, vec![report("window-nightly-2026-11-30", verdict)]).maint(&["report"]);
+        let run = Api::new()
+            .with_leader()
+            .list(REPORTS, vec![report("window-nightly-2026-11-30", verdict)])
+            .maint(&["report"]);
         assert_eq!(run.code, code, "{run}");
         assert!(run.stdout.starts_with(expected), "{run}");
     }

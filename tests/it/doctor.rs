@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{DUMP, assert_run, maint, root};
+use crate::support::{DUMP, Run, assert_run, folder, maint, root};
 
 /// The directory of the installations, one file each.
 const INSTALLATIONS: &str = "tests/fixtures/kured";
@@ -18,11 +18,22 @@ fn installations() -> Vec<String> {
     found
 }
 
+/// Runs the doctor on an installation of kured, next to which maint is installed.
+fn doctor(file: &str) -> Run {
+    let replica = r#"{"apiVersion": "v1", "kind": "List", "items": [{
+        "apiVersion": "v1", "kind": "Pod", "spec": {},
+        "metadata": {"name": "maint-0", "namespace": "maint", "labels": {"app.kubernetes.io/name": "maint"}},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}]}"#;
+    let kured = fs::read_to_string(root().join(INSTALLATIONS).join(file)).expect("an installation");
+    let (_folder, path) = folder(&[(file, &kured), ("maint.json", replica)]);
+    maint(&["doctor", "--from", &path]).without(&path)
+}
+
 #[test]
 fn every_installation_matches_its_snapshot() {
     let all = installations();
     for name in &all {
-        let run = maint(&["doctor", "--from", &format!("{INSTALLATIONS}/{name}")]);
+        let run = doctor(name);
         let snapshot = format!("doctor_{}", name.trim_end_matches(".yaml").replace(['.', '-'], "_"));
         insta::with_settings!({prepend_module_to_snapshot => false, omit_expression => true}, {
             insta::assert_snapshot!(snapshot, run.to_string());
@@ -38,7 +49,7 @@ fn the_exit_code_reflects_the_worst_finding() {
         ("manifest-1.20.0", 0),
         ("chart-6.1.0", 0),
         ("manifest-1.14.0", 0),
-        ("lock-ghost-and-leftovers", 0),
+        ("lock-ghost-and-leftovers", 3),
         ("manifest-1.13.1", 3),
         ("manifest-1.16.1-environment", 3),
         ("manifest-1.23.0-window", 3),
@@ -50,13 +61,14 @@ fn the_exit_code_reflects_the_worst_finding() {
     ];
     assert_eq!(rows.len(), installations().len(), "one row per installation");
     for (name, code) in rows {
-        let run = maint(&["doctor", "--from", &format!("{INSTALLATIONS}/{name}.yaml")]);
+        let run = doctor(&format!("{name}.yaml"));
         assert_eq!(run.code, code, "{name}: {run}");
     }
 }
 
 #[test]
-fn the_shipped_dump_is_ready() {
+fn the_shipped_dump_is_ready_for_maint_but_lacks_it() {
+    assert_eq!(maint(&["doctor", "--pre", "--from", DUMP]).code, 0);
     assert_run!("doctor_shipped", maint(&["doctor", "--from", DUMP]));
 }
 

@@ -21,10 +21,12 @@ mod doctor;
 mod drain_limit;
 mod explain;
 mod fixtures;
+mod health;
 mod live;
 mod plan;
 mod post_check;
 mod released;
+mod runbooks;
 #[cfg(target_os = "linux")]
 mod scale;
 mod subcommands;

@@ -222,7 +222,7 @@ fn status_output_and_exit_codes() {
     let halt = json!({"metadata": {"name": "maint-control", "namespace": "maint"},
         "data": {"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#}});
     let rows: Vec<(&str, Api, i32, &str)> = vec![
-        ("no leader", Api::new(), 0, "‼ NO LEADER: no run starts or continues\n  context fake (http://127.0.0.1:"),
+        ("no leader", Api::new(), 3, "× NO LEADER: no run starts or continues\n"),
         (
             "held",
             Api::new().with_run(&record("Held")),
@@ -233,7 +233,7 @@ fn status_output_and_exit_codes() {
         ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: some data could not be read\n"),
         (
             "a malformed Maintenance",
-            Api::new().with_run(&{
+            Api::new().with_leader().with_run(&{
                 let mut malformed = record("Held");
                 malformed["status"]["term"] = json!("three");
                 malformed
@@ -241,7 +241,7 @@ fn status_output_and_exit_codes() {
             4,
             "? UNKNOWN: some data could not be read\n",
         ),
-        ("halted", Api::new().list(CONFIG_MAPS, vec![halt]), 0, "‼ HALTED by ben: storm\n"),
+        ("halted", Api::new().with_leader().list(CONFIG_MAPS, vec![halt]), 0, "‼ HALTED by ben: storm\n"),
     ];
     for (name, api, code, expected) in rows {
         let run = api.maint(&["status"]);

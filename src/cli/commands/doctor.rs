@@ -1,9 +1,12 @@
-//! `maint doctor`: checks that maint's dependencies are set up correctly. Read-only.
+//! `maint doctor`: checks that maint and its dependencies are set up correctly. Read-only.
 
 use clap::Args;
-use maint_core::doctor::{self, Input as Question};
+use maint_core::doctor::{self, Input as Question, Live, Stage};
+use maint_core::facts::Facts;
+use maint_core::health;
 
 use crate::cli::cluster::Session;
+use crate::cli::health::Observed;
 use crate::cli::input::{Input, machine_clock};
 use crate::cli::output::{self, DoctorReport};
 use crate::cli::{Common, Exit, Output, terminal};
@@ -12,7 +15,8 @@ use crate::cli::{Common, Exit, Output, terminal};
 pub const HELP: &str = "\
 Examples:
   maint doctor                          check the current cluster
-  maint doctor --from DUMP              check a dump (kubectl get daemonsets,pods,nodes,leases ... -A -o yaml)
+  maint doctor --pre                    check it before installing maint
+  maint doctor --from DUMP              check a dump
   maint doctor -o json | jq '.checks[].findings[] | select(.status == \"block\")'
 
 Exits with 0 if all checks pass or only warn, 3 if something must be fixed, and 4 if a check could not be evaluated.";
@@ -21,6 +25,9 @@ Exits with 0 if all checks pass or only warn, 3 if something must be fixed, and 
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct Doctor {
+    /// Check whether maint can be installed, instead of checking its installation
+    #[arg(long)]
+    pre: bool,
     #[command(flatten)]
     input: Input,
 }
@@ -29,22 +36,27 @@ impl Doctor {
     /// Runs the subcommand.
     /// Fails if the cluster or the dump cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = self.input.settings(common).await?;
-        let gathered = self.input.gather(common, &settings, doctor::sources(), None).await?;
-        let pods = doctor::configured_pods(&gathered.facts, &settings);
-        let mut dry_runs = Vec::new();
-        if self.input.is_live() && !pods.is_empty() {
-            let requests = Session::open(common).await?.requests;
+        let installation = self.input.installation(common).await?;
+        let settings = &installation.settings;
+        let stage = if self.pre { Stage::BeforeInstall } else { Stage::Installed };
+        let gathered = self.input.gather(common, settings, doctor::sources(), None).await?;
+        let (mut live, mut dry_runs) = (None, Vec::new());
+        if self.input.is_live() {
+            let session = Session::open(common).await?;
+            live = Some(Box::pin(inspect(&session, &gathered.facts, stage)).await);
             let node = gathered.facts.nodes.good().next().map_or("", |node| &node.metadata.name);
-            for pod in pods {
-                let result = requests.dry_run(&settings, &pod, node).await;
+            for pod in doctor::configured_pods(&gathered.facts, settings).into_iter().filter(|_| !self.pre) {
+                let result = session.requests.dry_run(settings, &pod, node).await;
                 dry_runs.push((pod, result));
             }
         }
         let results = doctor::examine(&Question {
             facts: &gathered.facts,
-            settings: &settings,
+            settings,
             dry_runs: &dry_runs,
+            is_configured: installation.is_configured(),
+            stage,
+            live: live.as_ref(),
             now: gathered.now,
         });
         let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, results);
@@ -53,5 +65,26 @@ impl Doctor {
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())
+    }
+}
+
+/// Reads what only a live cluster provides.
+async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
+    let Session { requests, settings, installation, .. } = session;
+    let denied = async {
+        match stage {
+            Stage::BeforeInstall => requests.denied_to_user(doctor::install_access(settings)).await,
+            Stage::Installed => requests.denied_to_service(doctor::service_access(facts, settings)).await,
+        }
+    };
+    let (observed, kubernetes, crds, denied) =
+        tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), denied);
+    Live {
+        health: health::assess(&observed.input(settings)),
+        kubernetes,
+        crds,
+        leader_version: installation.source.leader_version.clone(),
+        denied,
+        is_in_cluster: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
     }
 }

@@ -3,11 +3,13 @@
 use clap::Args;
 use maint_core::api::record::MaintenanceReport;
 use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
+use maint_core::health::{self, Health, Level};
 use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
 use maint_core::report::WindowVerdict;
 
 use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, warn_skipped};
-use crate::cli::output::{ReportDocument, report_text};
+use crate::cli::health::Observed;
+use crate::cli::output::{ReportDocument, problems, report_text};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 const MAX_NAMES_IN_ERROR: usize = 10;
@@ -15,7 +17,8 @@ const MAX_NAMES_IN_ERROR: usize = 10;
 /// Arguments of `report`.
 #[derive(Debug, Args)]
 pub struct Report {
-    /// Name of the report, or `post-check`, `sweep` or `halt` for the latest of that kind [default: the latest window report]
+    /// Name of the report or its window, or `post-check`, `sweep` or `halt` for the latest of that kind [default: the
+    /// latest window report]
     name: Option<String>,
     /// Allow runs to start although this post-check has not passed, until the next post-check starts; all gates still
     /// apply
@@ -27,7 +30,7 @@ pub struct Report {
 
 impl Report {
     /// Runs the subcommand. Exits with 3 if something is broken, 4 if the verdict is unknown, and 5 if a run needs
-    /// manual intervention.
+    /// manual intervention. Without a name, the current health counts too.
     /// Fails if the report does not exist or the reports cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session =
@@ -37,14 +40,26 @@ impl Report {
         let mut report = match self.choose(reports) {
             // The requested report may be one of the malformed ones.
             Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
-            chosen => chosen?,
+            Err(failure) => return self.print_no_check(&session, common).unwrap_or_else(|| Err(failure.into())),
+            Ok(report) => report,
         };
         if let Some(reason) = &self.accept {
             report = accept(&session, &report, self.who.name()?, reason).await?;
         }
+        let health = match self.name {
+            None => Some(health::assess(&Observed::read(&session).await.input(&session.settings))),
+            Some(_) => None,
+        };
+        let (style, now) = (common.style(), session.now());
         match common.output {
-            Output::Text => terminal::stdout(&report_text(&report, common.style(), session.now()))?,
-            Output::Json => terminal::json(&ReportDocument::new(&report, session.now()))?,
+            Output::Text => {
+                let current = health.as_ref().map(|health| problems(health, style, now)).unwrap_or_default();
+                let title = if current.is_empty() { "" } else { "the last window\n" };
+                terminal::stdout(&format!("{current}{title}{}", report_text(&report, style, now)))?;
+            }
+            Output::Json => {
+                terminal::json(&ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) })?
+            }
         }
         if self.accept.is_some() {
             return Ok(Exit::Success);
@@ -55,12 +70,37 @@ impl Report {
             let verdict = verdict_of(&report).filter(|verdict| is_sure || *verdict != Verdict::Clear);
             return Ok(verdict.map_or(Exit::Unknown, Exit::from));
         }
-        Ok(match report.status.as_ref().map(|status| status.verdict.parse()) {
-            Some(Ok(WindowVerdict::Attention)) => Exit::NeedsAttention,
-            Some(Ok(_)) if is_sure => Exit::Success,
+        let level = match report.status.as_ref().map(|status| status.verdict.parse()) {
+            Some(Ok(WindowVerdict::Attention)) => Level::Attention,
+            Some(Ok(_)) if is_sure => Level::Ok,
             // The report has no status yet, or this version does not know its verdict.
-            Some(_) | None => Exit::Unknown,
-        })
+            Some(_) | None => Level::Unknown,
+        };
+        Ok(health.map_or(level, |Health { level: current, .. }| current.max(level)).into())
+    }
+
+    /// Says that the service has no report of the requested kind of check. Returns `None` for any other name.
+    fn print_no_check(&self, session: &Session, common: &Common) -> Option<anyhow::Result<Exit>> {
+        let (kind, what) = match self.name.as_deref()?.parse() {
+            Ok(kind @ ReportKind::Sweep) => {
+                (kind, "the service has reported no broken path; to check now: maint matrix")
+            }
+            Ok(kind @ ReportKind::PostCheck) => {
+                (kind, "the service has run no post-check; to run one: maint post-check")
+            }
+            Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt"),
+            _ => return None,
+        };
+        if self.accept.is_some() {
+            return Some(Err(conflict(format!("there is no {kind} to accept"))));
+        }
+        let mut empty = MaintenanceReport::default();
+        kind.as_str().clone_into(&mut empty.spec.kind);
+        let printed = match common.output {
+            Output::Text => terminal::stdout(&format!("{what}\n")).map_err(Into::into),
+            Output::Json => terminal::json(&ReportDocument::new(&empty, session.now())),
+        };
+        Some(printed.map(|()| Exit::Success))
     }
 
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
@@ -71,7 +111,10 @@ impl Report {
         let name = |report: &MaintenanceReport| report.metadata.name.clone().unwrap_or_default();
         let newest: Vec<String> = reports.iter().rev().take(MAX_NAMES_IN_ERROR).map(name).collect();
         let wanted = |report: &MaintenanceReport| match &self.name {
-            Some(wanted) => name(report) == *wanted || report.spec.kind == *wanted,
+            Some(wanted) => {
+                let is_occurrence = report.spec.window.as_ref().is_some_and(|window| window.opening == *wanted);
+                name(report) == *wanted || report.spec.kind == *wanted || is_occurrence
+            }
             None => report.spec.window.is_some(),
         };
         reports.into_iter().rfind(wanted).ok_or_else(|| match &self.name {

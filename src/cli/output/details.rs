@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
-use maint_core::api::{Outcome, Phase, Reason, Status, Time, names};
+use maint_core::api::{Lenient, NextStep, Phase, Status, Time, names};
 use maint_core::report::findings;
-use maint_core::report::waits_for_done;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
+use super::health::push_step;
 use super::kured;
 use super::style::Style;
 use super::table::table;
@@ -28,6 +28,10 @@ pub struct RunDocument {
     pub generated_at: Timestamp,
     /// The verdict line of the text output.
     pub verdict: String,
+    /// The phase, as one word.
+    pub phase: Lenient<Phase>,
+    /// The commands that apply now. The first is the one that helps.
+    pub next_steps: Vec<NextStep>,
     /// The metadata of the Maintenance, without `managedFields`.
     pub metadata: ObjectMeta,
     /// The spec of the Maintenance.
@@ -46,6 +50,8 @@ impl RunDocument {
             kind: "MaintenanceResult",
             generated_at: now,
             verdict: line(record, now),
+            phase: record.phase().into(),
+            next_steps: next_steps(record),
             metadata,
             spec: record.spec.clone(),
             status: record.status.clone(),
@@ -106,7 +112,7 @@ pub fn details(record: &Maintenance, style: Style, now: Timestamp) -> String {
         spec.node_name, spec.scope, spec.action, spec.trigger
     );
     let _ = write!(text, "\n  {}\n", style.dim(&sanitize(&context)));
-    push_next_steps(&mut text, record, status);
+    push_next_steps(&mut text, record);
     node(&mut text, status);
     section(&mut text, "kured", &kured::rows(record, now));
     timeline(&mut text, record, status);
@@ -127,72 +133,22 @@ fn section(text: &mut String, title: &str, rows: &[Vec<String>]) {
     }
 }
 
-fn push_next_steps(text: &mut String, record: &Maintenance, status: &MaintenanceStatus) {
-    let wanted = next_steps(record, status);
-    if wanted.is_empty() {
-        text.push_str("\naction required: none\n");
-    } else {
-        let rows: Vec<_> =
-            wanted.into_iter().map(|(command, what)| vec![sanitize(&command), what.to_owned()]).collect();
-        section(text, "action required", &rows);
+fn push_next_steps(text: &mut String, record: &Maintenance) {
+    let steps = next_steps(record);
+    let is_required = steps.iter().any(|step| step.required);
+    text.push_str(if is_required { "\naction required\n" } else { "\naction required: none\n" });
+    for step in &steps {
+        push_step(text, step);
     }
 }
 
-/// Returns the commands that apply now, each with a description.
-fn next_steps(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'static str)> {
-    let name = record.metadata.name.as_deref().unwrap_or_default();
-    let node = &record.spec.node_name;
-    let mut wanted: Vec<(String, &str)> = Vec::new();
-    let phase = record.phase();
+fn next_steps(record: &Maintenance) -> Vec<NextStep> {
+    let mut steps = record.next_steps();
     if kured::still_holds_lock(record) {
-        wanted.push((
-            "maint lock show".to_owned(),
-            "maint keeps kured's lock until it has denied kured's next query; no other node starts",
-        ));
+        let advice = "maint keeps kured's lock until it has denied kured's next query; see";
+        steps.push(NextStep::optional(advice, "maint lock show"));
     }
-    if status.halted_since.is_some() {
-        wanted.push(("maint unhalt".to_owned(), "all runs are halted"));
-    }
-    match phase {
-        Phase::Held if status.outcome == Outcome::NodeOnHold.as_str() => {
-            wanted.push((
-                format!("maint release {node}"),
-                "remove the hold; the node is verified again and the run continues",
-            ));
-        }
-        Phase::Held => {
-            wanted.extend(explain(status));
-            if status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty()) {
-                wanted.push(("maint matrix".to_owned(), "check all paths again"));
-            }
-            let retries = maint_core::plan::can_retry(record);
-            wanted.push((
-                format!("maint resume {name}"),
-                if retries { "retry the action" } else { "verify again, and continue on success" },
-            ));
-            wanted.push((format!("maint resume {name} --accept"), "continue without verification"));
-            wanted.push((format!("maint cancel {name} --accept"), "uncordon without verification and end the run"));
-        }
-        _ if waits_for_done(record) => {
-            wanted.push((format!("maint done {name}"), "run this after you have performed the action"));
-        }
-        Phase::Pending | Phase::Failed => wanted.extend(explain(status)),
-        Phase::Succeeded if status.node.as_ref().is_some_and(|node| node.was_unschedulable) => {
-            wanted.push((
-                format!("kubectl uncordon {node}"),
-                "the node was cordoned before the run; storage recovers only after the uncordon",
-            ));
-        }
-        _ => {}
-    }
-    wanted
-}
-
-/// Returns the `maint explain` command for the outcome, or else for the first blocking finding.
-fn explain(status: &MaintenanceStatus) -> Option<(String, &'static str)> {
-    let of_findings = status.findings.iter().find(|finding| matches!(finding.status.as_str(), "block" | "unknown"));
-    let reason = status.outcome.parse::<Reason>().ok().or_else(|| of_findings?.reason.parse().ok())?;
-    Some((format!("maint explain {reason}"), "show the cause and the remedy"))
+    steps
 }
 
 fn node(text: &mut String, status: &MaintenanceStatus) {
@@ -397,10 +353,8 @@ mod tests {
 
     #[test]
     fn suggests_next_steps() {
-        let commands = |run: &Maintenance| -> Vec<String> {
-            let empty = MaintenanceStatus::default();
-            next_steps(run, run.status.as_ref().unwrap_or(&empty)).into_iter().map(|(command, _)| command).collect()
-        };
+        let commands =
+            |run: &Maintenance| -> Vec<String> { next_steps(run).into_iter().map(|step| step.command).collect() };
         let mut external = record("Returning", |_| {});
         external.spec.action = "external".into();
         let mut done = external.clone();
@@ -416,11 +370,16 @@ mod tests {
             status.outcome = "KubeletUnreachable".into();
             status.matrix = Some(MatrixRecord { broken: vec!["a -> b".into()], ..MatrixRecord::default() });
         };
-        let mut when_broken = vec!["maint explain KubeletUnreachable", "maint matrix"];
-        when_broken.extend(resume);
+        let when_broken = vec!["maint explain KubeletUnreachable", resume[0], "maint matrix", resume[1], resume[2]];
+        let when_not_back = [&["maint explain NodeNotBack"][..], &resume].concat();
         let rows: Vec<(&str, Maintenance, Vec<&str>)> = vec![
             ("held by a broken path", record("Held", broken), when_broken),
-            ("held, no runbook", record("Held", |s| s.outcome = "NodeNotBack".into()), resume.to_vec()),
+            ("not back", record("Held", |s| s.outcome = "NodeNotBack".into()), when_not_back),
+            (
+                "failed",
+                record("Failed", |s| s.outcome = "DrainDeadline".into()),
+                vec!["maint reboot worker2 --action pod"],
+            ),
             ("on hold", record("Held", |s| s.outcome = "NodeOnHold".into()), vec!["maint release worker2"]),
             ("external action pending", external, vec!["maint done worker2-x7k2m"]),
             ("external action done", done, vec![]),
@@ -488,11 +447,16 @@ mod tests {
   node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk: kernel update
 
 action required
-  maint explain KubeletUnreachable     show the cause and the remedy
-  maint matrix                         check all paths again
-  maint resume worker2-x7k2m           verify again, and continue on success
-  maint resume worker2-x7k2m --accept  continue without verification
-  maint cancel worker2-x7k2m --accept  uncordon without verification and end the run
+  Fix the cause; see:
+    maint explain KubeletUnreachable
+  If the run is still held after that:
+    maint resume worker2-x7k2m
+  To check all paths again:
+    maint matrix
+  To continue without verification:
+    maint resume worker2-x7k2m --accept
+  To uncordon the node and end the run:
+    maint cancel worker2-x7k2m --accept
 
 node
   boot ID  b1 -> b2

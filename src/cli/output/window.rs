@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
 use maint_core::api::{Status, names};
+use maint_core::health::Health;
 use maint_core::report::WindowVerdict;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -31,6 +32,9 @@ pub struct ReportDocument {
     pub spec: MaintenanceReportSpec,
     /// The result; `None` while the report is being generated.
     pub status: Option<MaintenanceReportStatus>,
+    /// The current health, if no particular report was requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub health: Option<Health>,
 }
 
 impl ReportDocument {
@@ -45,6 +49,7 @@ impl ReportDocument {
             metadata,
             spec: report.spec.clone(),
             status: report.status.clone(),
+            health: None,
         }
     }
 }

@@ -1,8 +1,11 @@
-//! Checks that every maint command in the runbooks parses.
+//! Checks that every maint command in the runbooks and in next steps parses. `tests/it/runbooks.rs` executes the former.
 
 use std::path::Path;
 
 use clap::Parser as _;
+
+use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+use maint_core::api::{Action, Outcome, Phase, next_steps};
 
 use super::Cli;
 
@@ -35,4 +38,22 @@ fn every_runbook_command_parses() {
         }
     }
     assert!(count > 100 && bad.is_empty(), "of {count} commands:\n{}", bad.join("\n"));
+}
+
+#[test]
+fn every_next_step_parses() {
+    let mut commands = std::collections::BTreeSet::new();
+    for (action, scope) in Action::ALL.iter().flat_map(|action| [(*action, "reboot"), (*action, "drain-only")]) {
+        let (node_name, scope) = ("worker2".to_owned(), scope.to_owned());
+        let spec = MaintenanceSpec { node_name, scope, action: action.into(), ..MaintenanceSpec::default() };
+        for (phase, outcome) in Phase::ALL.iter().flat_map(|phase| Outcome::ALL.iter().map(move |one| (*phase, one))) {
+            let (phase, outcome, reboots) = (phase.into(), outcome.to_string(), spec.scope == "reboot");
+            let status = MaintenanceStatus { phase, outcome, reboots, ..MaintenanceStatus::default() };
+            commands.extend(next_steps("worker2-1", &spec, &status).into_iter().map(|step| step.command));
+        }
+    }
+    assert!(commands.len() > 10, "{commands:?}");
+    for command in commands.iter().flat_map(|line| line.split(" && ")).filter(|line| line.starts_with("maint ")) {
+        assert!(Cli::try_parse_from(arguments(command)).is_ok(), "{command}");
+    }
 }

@@ -16,6 +16,8 @@ pub struct MonitorSettings {
     pub sweep_seconds: i64,
     /// Seconds until the first reminder of a critical problem that needs the user. 0 disables all reminders.
     pub reminder_seconds: i64,
+    /// Days after which a reboot request that still waits is overdue. 0 means never.
+    pub overdue_days: u32,
 }
 
 impl Default for MonitorSettings {
@@ -26,6 +28,7 @@ impl Default for MonitorSettings {
             look_seconds: 60,
             sweep_seconds: 300,
             reminder_seconds: 14_400,
+            overdue_days: 7,
         }
     }
 }

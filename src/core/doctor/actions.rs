@@ -77,7 +77,7 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         }
         Some(DryRun::NotPermitted) => {
             CheckResult::new(Status::Warn, None, format!("{name} was not checked: you lack the permissions"))
-                .help(format!("kubectl -n {} exec deploy/maint -- /maint doctor", input.settings.namespace))
+                .help(input.in_pod())
         }
         Some(DryRun::Failed(why)) => CheckResult::new(
             Status::Unknown,

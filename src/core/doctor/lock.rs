@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance};
+use crate::health::holder_level;
 use crate::kured::lock::{Lock, MANUAL};
 use crate::kured::{
     Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
@@ -148,7 +149,14 @@ fn check_lock(
             place.concurrency
         )));
     }
-    results.extend(observed.holders.iter().map(|holder| check_holder(place, lock_flag, &field, holder)));
+    for holder in &observed.holders {
+        let mut result = check_holder(place, lock_flag, &field, holder);
+        let status = holder_level(holder, records, input.now).status();
+        if result.remedy.is_empty() && status > Status::Pass {
+            result = result.help("maint lock show");
+        }
+        results.push(CheckResult { status: result.status.max(status), ..result });
+    }
     check_orphaned_lock(input, place, results);
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{CheckResult, Family, FamilyId, Input, KuredObjects, list_names};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, Stage, list_names};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::KuredPod;
 use crate::kured::{
@@ -55,7 +55,18 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             );
         }
     }
+    if input.stage == Stage::BeforeInstall {
+        results.iter_mut().for_each(postpone);
+    }
     results
+}
+
+/// kured's flags are changed after maint is installed, so before that they only warn.
+fn postpone(result: &mut CheckResult) {
+    if result.status == Status::Block && result.reason != Some(Reason::KuredVersionUnsupported) {
+        result.status = Status::Warn;
+        result.remedy.iter_mut().for_each(|remedy| remedy.insert_str(0, "after installing maint, "));
+    }
 }
 
 /// Checks the flags of each pod. Nodes with the same advice share one result.

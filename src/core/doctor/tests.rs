@@ -6,6 +6,15 @@ use super::*;
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, ago, now};
 
+mod service;
+
+/// The families whose checks are in `tests/service.rs`.
+const OF_MAINT: [FamilyId; 4] = [FamilyId::Cluster, FamilyId::Service, FamilyId::Configuration, FamilyId::Health];
+
+fn input<'a>(facts: &'a Facts, settings: &'a Settings) -> Input<'a> {
+    Input { facts, settings, dry_runs: &[], is_configured: true, stage: Stage::Installed, live: None, now: now() }
+}
+
 /// Runs a family on a healthy cluster with kured, after applying one mutation.
 fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> Vec<CheckResult> {
     let mut world = World::healthy().with_kured();
@@ -21,8 +30,7 @@ fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> 
     }
     let mut settings = case.settings;
     settings.action.pod.enabled = true;
-    let input =
-        Input { facts: &facts, settings: &settings, dry_runs: &[(Preflight::ActionPod, DryRun::Accepted)], now: now() };
+    let input = Input { dry_runs: &[(Preflight::ActionPod, DryRun::Accepted)], ..input(&facts, &settings) };
     let (_, results) = examine(&input).into_iter().find(|(one, _)| one.id == family).expect("the family");
     results
 }
@@ -30,7 +38,7 @@ fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> 
 #[test]
 fn every_family_passes_on_a_healthy_cluster() {
     assert_eq!(FAMILIES.iter().map(|family| family.id).collect::<Vec<_>>(), FamilyId::ALL);
-    for family in FAMILIES {
+    for family in FAMILIES.iter().filter(|family| !OF_MAINT.contains(&family.id)) {
         let results = run_family(family.id, |_, _| {});
         assert!(!results.is_empty(), "{}: no results", family.id);
         assert!(results.iter().all(|result| result.status == Status::Pass), "{}: {results:?}", family.id);
@@ -39,7 +47,7 @@ fn every_family_passes_on_a_healthy_cluster() {
 
 #[test]
 fn unreadable_sources_never_pass() {
-    for family in FAMILIES {
+    for family in FAMILIES.iter().filter(|family| !OF_MAINT.contains(&family.id)) {
         let refused = |facts: &mut Facts| {
             facts.daemon_sets =
                 Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
@@ -102,7 +110,7 @@ fn reports_each_problem_with_a_remedy() {
             "kured#478: held by a deleted node",
             Lock,
             |w| lock(w, r#"{"nodeID":"old"}"#),
-            Status::Warn,
+            Status::Block,
             "is held by nonexistent node old",
         ),
         ("garbage", Lock, |w| lock(w, "x"), Status::Block, "expected value at line 1 column 1; kured cannot take it"),
@@ -235,8 +243,7 @@ fn a_sentinel_pod_that_cannot_work_is_reported() {
         let mut case = world.case();
         case.settings.kured.sentinel.image = "busybox@sha256:00".into();
         let dry_runs = &[(Preflight::Sentinel("/var/run/reboot-required".into()), result)];
-        let results =
-            (actions::FAMILY.check)(&Input { facts: &case.facts, settings: &case.settings, dry_runs, now: now() });
+        let results = (actions::FAMILY.check)(&Input { dry_runs, ..input(&case.facts, &case.settings) });
         assert!(matches!(&results[..], [one] if one.status == status && one.message.contains(text)), "{results:?}");
     }
 }

@@ -50,7 +50,7 @@ impl<C: Calls> Requests<C> {
     }
 
     /// A pod of the service, or null if the service does not run in the cluster.
-    async fn service_pod(&self) -> Result<Value, WriteError> {
+    pub(super) async fn service_pod(&self) -> Result<Value, WriteError> {
         let (namespace, (label, value)) = (&self.namespace, LABEL_OWN_PODS);
         let pods =
             self.calls.read(&format!("/api/v1/namespaces/{namespace}/pods?labelSelector={label}%3D{value}")).await?;

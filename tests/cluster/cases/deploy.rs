@@ -275,7 +275,7 @@ async fn user_roles_allow_only_their_subcommands(cluster: Arc<Cluster>) -> Resul
     .await?;
     // User, arguments, exit code, expected text. There is no leader, so the request stays pending.
     let rows: [(&PathBuf, &[&str], i32, &str); 13] = [
-        (&viewer, &["status"], 0, "wish"),
+        (&viewer, &["status"], 3, "wish"),
         (&viewer, &["show", "wish"], 0, "PENDING"),
         (&viewer, &["history"], 0, "wish"),
         (&viewer, &["halt"], 1, "permission to patch configmaps"),

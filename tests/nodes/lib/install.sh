@@ -64,6 +64,8 @@ install_all() {
   ln -sfn ../maint/deploy "$user/overlay/deploy"
 
   load_maint_image "$STATE/bin/maint" 0.1.0
+  write_config ""
+  maint doctor --pre | tee "$STATE/doctor-pre.log"
   install_maint
   load_kured_image
   kubectl apply -f "$HERE/manifests/shop.yaml"

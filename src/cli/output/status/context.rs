@@ -6,24 +6,17 @@ use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Phase, Status, Trigger};
 use maint_core::config::Mode;
-use maint_core::facts::{Item, Observation};
+use maint_core::facts::{Facts, Item, Observation};
 use maint_core::kured::{LockLocations, find_locks, inspect_lock};
 
 use super::super::lock::LockEntryReport;
 use super::super::{Clock, WindowsReport, format_age};
 use super::StatusInput;
 
-/// Returns kured's locks. Read errors are added to `unread`.
-pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Vec<LockEntryReport> {
-    let found = match find_locks(input.facts) {
-        LockLocations::Found(found) => found,
-        LockLocations::NotInstalled => return Vec::new(),
-        LockLocations::Unreadable(why) => {
-            unread.push(format!("kured's lock: {why}"));
-            return Vec::new();
-        }
-    };
-    let nodes: BTreeSet<&str> = match &input.facts.nodes {
+/// Returns kured's locks; none if they cannot be read, which the health verdict reports.
+pub(super) fn locks(facts: &Facts, now: Timestamp) -> Vec<LockEntryReport> {
+    let LockLocations::Found(found) = find_locks(facts) else { return Vec::new() };
+    let nodes: BTreeSet<&str> = match &facts.nodes {
         Observation::Known { value, .. } => value
             .iter()
             .filter_map(|item| match item {
@@ -34,7 +27,7 @@ pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<St
         // The read error is already reported. Without the nodes, every holder would appear to be a deleted node.
         _ => return Vec::new(),
     };
-    let records: Vec<_> = input.facts.maintenances.good().collect();
+    let records: Vec<_> = facts.maintenances.good().collect();
     found
         .into_iter()
         .map(|place| {
@@ -44,15 +37,13 @@ pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<St
         .collect()
 }
 
-/// Returns the status line for a lock.
+/// Returns the status line for a lock. The health verdict says whether a holder is a problem.
 pub(super) fn lock_line(lock: &LockEntryReport, now: Timestamp) -> (Status, String) {
-    let place = format!("DaemonSet {}/{}", lock.namespace, lock.daemon_set);
     if lock.unreadable.is_some() || !lock.format_fits {
-        let line = format!("kured's lock: STUCK on {place}: {}; see: maint lock show", lock.consequence);
-        return (Status::Block, line);
+        return (Status::NotApplicable, "kured's lock: invalid".to_owned());
     }
     if lock.holders.is_empty() {
-        return (Status::Pass, format!("kured's lock: free ({place})"));
+        return (Status::Pass, "kured's lock: free".to_owned());
     }
     let who = lock.holders.iter().map(|holder| {
         let when = holder.created.map(|at| format!(" for {}", format_age(at, now))).unwrap_or_default();
@@ -63,26 +54,18 @@ pub(super) fn lock_line(lock: &LockEntryReport, now: Timestamp) -> (Status, Stri
             None => format!("{}{when}", holder.name),
         }
     });
-    let who = who.collect::<Vec<_>>().join("; ");
-    let ghost = lock.holders.iter().any(|holder| holder.ghost);
-    let severity = if ghost { Status::Warn } else { Status::NotApplicable };
-    let look = if ghost { "; see: maint lock show" } else { "" };
-    (severity, format!("kured's lock: held by {who} ({place}){look}"))
+    (Status::NotApplicable, format!("kured's lock: held by {}", who.collect::<Vec<_>>().join("; ")))
 }
 
-/// Returns the windows, or `None` if no configuration was supplied.
-pub(super) fn schedule(input: &StatusInput<'_>, now: Timestamp) -> Option<WindowsReport> {
-    input.configured.then(|| WindowsReport::new(input.settings, now, Clock::Machine))
+/// Returns the windows, or `None` if the settings are unknown.
+pub(super) fn schedule(input: &StatusInput<'_>) -> Option<WindowsReport> {
+    input.configured.then(|| WindowsReport::new(input.cluster.settings, input.cluster.now, Clock::Machine))
 }
 
 /// Returns the status line for windows and mode.
-pub(super) fn schedule_line(schedule: Option<&WindowsReport>, namespace: &str) -> (Status, String) {
+pub(super) fn schedule_line(schedule: Option<&WindowsReport>) -> (Status, String) {
     let Some(schedule) = schedule else {
-        let line = format!(
-            "windows and mode: unknown without the leader's configuration; use --config FILE, or kubectl -n \
-             {namespace} exec deploy/maint -- /maint status"
-        );
-        return (Status::NotApplicable, line);
+        return (Status::NotApplicable, "windows and mode: unknown; pass --config FILE".to_owned());
     };
     let (severity, windows) = schedule.verdict();
     match schedule.mode {

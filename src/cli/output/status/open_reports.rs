@@ -2,11 +2,10 @@
 
 use jiff::Timestamp;
 use maint_core::api::Status;
-use maint_core::facts::{Item, Listed, MaintenanceReport};
+use maint_core::facts::{Listed, MaintenanceReport};
 use serde::Serialize;
 
 use super::super::format_age;
-use super::read_error;
 
 /// A post-check or sweep that is not clear.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -22,39 +21,30 @@ pub struct ReportRow {
     pub message: String,
     /// Who accepted the result, which allows runs to start.
     pub accepted_by: Option<String>,
+    #[serde(skip)]
+    is_running: bool,
 }
 
-pub(super) fn rows(reports: &Listed<MaintenanceReport>, unread: &mut Vec<String>) -> Vec<ReportRow> {
-    unread.extend(read_error("reports", reports));
-    let mut rows = Vec::new();
-    for item in reports.known().into_iter().flatten() {
-        match item {
-            Item::Good(report) if report.is_open() => rows.push(ReportRow {
-                name: report.metadata.name.clone(),
-                status: if report.verdict.is_some() && report.accepted_by.is_none() {
-                    Status::Block
-                } else {
-                    Status::Warn
-                },
-                since: report.created,
-                message: report.message.clone(),
-                accepted_by: report.accepted_by.clone(),
-            }),
-            Item::Good(_) => {}
-            Item::Malformed(bad) => unread.push(bad.to_string()),
-        }
-    }
+pub(super) fn rows(reports: &Listed<MaintenanceReport>) -> Vec<ReportRow> {
+    let row = |report: &MaintenanceReport| ReportRow {
+        name: report.metadata.name.clone(),
+        status: if report.verdict.is_some() && report.accepted_by.is_none() { Status::Block } else { Status::Warn },
+        since: report.created,
+        message: report.message.clone(),
+        accepted_by: report.accepted_by.clone(),
+        is_running: report.verdict.is_none(),
+    };
+    let mut rows: Vec<ReportRow> = reports.good().filter(|report| report.is_open()).map(row).collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.status));
     rows
 }
 
 impl ReportRow {
-    pub(super) fn line(&self, now: Timestamp) -> (Status, String) {
-        let accepted = self.accepted_by.as_ref().map(|by| format!(", accepted by {by}")).unwrap_or_default();
+    /// The line for a check that is still running. One that failed is a problem of the health verdict.
+    pub(super) fn line(&self, now: Timestamp) -> Option<(Status, String)> {
         let Self { name, message, .. } = self;
-        (
-            self.status,
-            format!("{message}; open for {}{accepted}; see: maint report {name}", format_age(self.since, now)),
-        )
+        self.is_running.then(|| {
+            (self.status, format!("{message}; open for {}; see: maint report {name}", format_age(self.since, now)))
+        })
     }
 }

@@ -1,14 +1,15 @@
 //! Tests for the output of `maint status`.
 
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
-use maint_core::facts::{ConfigMap, DaemonSet, FailureKind, Source};
+use maint_core::config::Settings;
+use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Source};
 use maint_core::plan::record_of;
 use maint_core::report::events;
 use serde_json::{Value, json};
 
 use super::*;
 use crate::cli::output::testing::{at, record};
-use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
+use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, Style, check};
 
 /// Builds a node with this spec and these annotations. The `cordoned_by` manager owns `spec.unschedulable`.
 #[allow(clippy::needless_pass_by_value, reason = "test tables are easier to read without references")]
@@ -81,19 +82,20 @@ impl World {
             daemon_sets: self.daemon_sets.clone(),
             maintenances: self.maintenances.clone(),
             maintenance_reports: known(Vec::new()),
+            own_pods: known(Vec::new()),
             ..Facts::default()
         };
         let settings = Settings::parse(self.settings.unwrap_or_default(), "f").expect("settings");
-        let input = StatusInput {
-            source: "context k3s",
-            settings: &settings,
-            configured: self.settings.is_some(),
+        let cluster = HealthInput {
             facts: &facts,
             lease: &self.lease,
-            records: &self.records,
-            malformed_records: &self.malformed_records,
+            records: self.records.known().expect("Maintenances"),
+            reports: &[],
+            errors: &self.malformed_records,
+            settings: &settings,
+            now: at("01:30:00"),
         };
-        StatusReport::new(&input, at("01:30:00"))
+        StatusReport::new(&StatusInput { source: "context k3s", configured: self.settings.is_some(), cluster })
     }
 }
 
@@ -122,6 +124,12 @@ fn headline_and_verdict() {
             StatusVerdict::Held,
             "× HELD worker2: operator action required; no other run starts",
         ),
+        (
+            "failed",
+            with(vec![record("Failed", |_| {})]),
+            StatusVerdict::Failed,
+            "× FAILED worker2: the node was not maintained",
+        ),
         ("halted", World { config_maps: control(HALT), ..world() }, fine, "‼ HALTED by anna: disk"),
         ("an expired halt", World { config_maps: control(over), ..world() }, fine, "√ IDLE: no runs or requests"),
         (
@@ -133,7 +141,7 @@ fn headline_and_verdict() {
         ("nodes forbidden", World { nodes: failed("n"), ..world() }, unknown, "? UNKNOWN: some data could not be read"),
         (
             "records forbidden",
-            World { records: failed("n"), ..world() },
+            World { maintenances: failed("n"), ..world() },
             unknown,
             "? UNKNOWN: some data could not be read",
         ),
@@ -153,8 +161,8 @@ fn headline_and_verdict() {
         (
             "no lease",
             World { lease: Observation::Absent { at: at("01:30:00") }, ..world() },
-            fine,
-            "‼ NO LEADER: no run starts or continues",
+            StatusVerdict::Broken,
+            "× NO LEADER: no run starts or continues",
         ),
         (
             "released",
@@ -166,8 +174,8 @@ fn headline_and_verdict() {
         (
             "just dead",
             World { lease: lease("m", "01:29:29"), ..world() },
-            fine,
-            "‼ NO LEADER: no run starts or continues",
+            StatusVerdict::Broken,
+            "× NO LEADER: no run starts or continues",
         ),
     ];
     for (row, world, verdict, line) in rows {
@@ -248,24 +256,30 @@ fn renders_all_sections() {
     };
     let expected = "\
 × HELD worker2: operator action required; no other run starts
-  context k3s, 2026-11-30T01:30:00Z
+  run worker2-x7k2m: red
+  for 10m (01:20:00Z)
+  To verify the node again:
+    maint resume worker2-x7k2m
 
-‼ halted by anna for 30m (01:00:00Z), until `maint unhalt`: disk
+? UNKNOWN: some data could not be read
+  leader (forbidden): no
+  Check your access and the API server; see:
+    maint explain ObservationFailed
 
-? leader: could not be read
-– windows and mode: unknown without the leader's configuration; use --config FILE, or kubectl -n maint exec deploy/maint -- /maint status
+‼ HALTED by anna: disk
+  for 30m (01:00:00Z)
+  To continue:
+    maint unhalt
+
+context k3s, 2026-11-30T01:30:00Z
+– windows and mode: unknown; pass --config FILE
 
   NAME     READY  CORDONED-BY  HOLD  VERIFIED
   worker1  yes    -            -     never
 
-  RUN            NODE     PHASE    AGE              DEADLINE   MESSAGE
-  worker2-x7k2m  worker2  Held     10m (01:20:00Z)  -          red
-  a-request      worker1  Pending  10m (01:20:00Z)  01:40:00Z  waits: exclusive
-
-  maint show worker2-x7k2m
-
-could not be read
-  ? leader (forbidden): no
+  RUN            NODE     PHASE    AGE  MESSAGE
+  worker2-x7k2m  worker2  Held     10m  see above
+  a-request      worker1  Pending  10m  waits: exclusive (deadline 01:40:00Z)
 ";
     assert_eq!(status(&world.report(), Style::PLAIN), expected);
 }
@@ -287,27 +301,14 @@ fn shows_the_holder_of_the_kured_lock() {
     let held = |lock: &str| kured(Some(lock));
     let rows = [
         ("not installed", known(vec![]), None),
-        ("free", kured(None), Some("√ kured's lock: free (DaemonSet kube-system/kured)\n")),
-        (
-            "a node",
-            held(&entry("worker1")),
-            Some("– kured's lock: held by worker1 for 30m (01:00:00Z) (DaemonSet kube-system/kured)\n"),
-        ),
-        (
-            "a deleted node",
-            held(&entry("old")),
-            Some(
-                "‼ kured's lock: held by old (deleted node) for 30m (01:00:00Z) (DaemonSet kube-system/kured); \
-                 see: maint lock show\n",
-            ),
-        ),
+        ("free", kured(None), Some("√ kured's lock: free\n")),
+        ("a node", held(&entry("worker1")), Some("– kured's lock: held by worker1 for 30m (01:00:00Z)\n")),
+        ("a deleted node", held(&entry("old")), Some("× STUCK: kured's lock is held by old, a deleted node\n")),
         ("a run", held(ours), Some("– kured's lock: held by maint, run worker2-x7k2m (Draining) for 10m")),
         (
             "garbage",
             held("anna"),
-            Some(
-                "× kured's lock: STUCK on DaemonSet kube-system/kured: kured cannot parse the lock, so no node can take it",
-            ),
+            Some("× STUCK: kured's lock is invalid\n  kured cannot parse the lock, so no node can take it"),
         ),
     ];
     let lean = maint_core::facts::Maintenance::item(&json!({
@@ -330,12 +331,7 @@ fn shows_windows_and_mode_only_with_a_configuration() {
         "windows = [{ name = \"night\", days = [\"mon\"], start = \"01:00\", duration = \"2h\", zone = \"UTC\" }]";
     let auto: &str = "mode = \"auto\"\nwindows = [{ name = \"night\", days = [\"mon\"], start = \"01:00\", duration = \"2h\", zone = \"UTC\" }]";
     let rows = [
-        (
-            "none",
-            None,
-            "– windows and mode: unknown without the leader's configuration; use --config FILE, or kubectl -n \
-             maint exec",
-        ),
+        ("none", None, "– windows and mode: unknown; pass --config FILE"),
         (
             "observe",
             Some(NIGHT),
@@ -378,7 +374,7 @@ fn shows_queue_positions() {
     // A manual request is not queued.
     assert_eq!(line, [("m", None, false), ("c", Some(1), false), ("a", Some(2), false), ("b", None, true)]);
     let shown = status(&report, Style::PLAIN);
-    for expected in ["Pending, 1 of 2 in queue", "Pending, 2 of 2 in queue", "Pending, skipped"] {
+    for expected in ["Pending, 1 of 2 in queue", "Pending, 2 of 2 in queue"] {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }
 }
@@ -421,5 +417,26 @@ fn check_status_and_show_print_a_finding_like_its_event() {
     ] {
         let (_, rest) = text.split_once(&format!("worker2 is on hold, {age} ")).expect(&text);
         assert!(details.iter().all(|detail| rest.contains(detail)), "{details:?} in {text}");
+    }
+}
+
+#[test]
+fn states_each_cause_once() {
+    let blocked = |node: &str, phase: &str, reasons: &[&str]| {
+        let mut run = record(phase, |status| {
+            status.message = format!("the cause is {}", reasons[0]);
+            status.findings = serde_json::from_value(reasons.iter().map(|reason| {
+                json!({"gate": "backups", "status": "block", "reason": reason, "message": format!("the cause is {reason}")})
+            }).collect()).expect("findings");
+        });
+        node.clone_into(&mut run.spec.node_name);
+        run
+    };
+    let (backup, restore) = ("BackupRunning", "RestoreRunning");
+    for first in ["Pending", "Held"] {
+        let records = vec![blocked("a", first, &[backup]), blocked("b", "Pending", &[backup, restore])];
+        let shown = status(&World { records: known(records), ..World::healthy() }.report(), Style::PLAIN);
+        assert_eq!(shown.matches("the cause is BackupRunning").count(), 1, "{shown}");
+        assert_eq!(shown.contains("a, b are blocked by"), first == "Pending", "{shown}");
     }
 }

@@ -1,0 +1,24 @@
+//! Family `health`: the problems that `maint status` shows.
+
+use super::{CheckResult, Family, FamilyId, Input};
+use crate::health::{Problem, ProblemKind, SOURCES};
+
+pub(super) const FAMILY: Family =
+    Family { id: FamilyId::Health, doc: "the leader, runs and notifications", reads: SOURCES, check };
+
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let Some(live) = input.live else { return vec![CheckResult::not_applicable("this needs a live cluster")] };
+    // Family `kured-lock` reports the lock, at the same level.
+    let problems = live.health.problems.iter().filter(|problem| problem.kind != ProblemKind::LockStuck);
+    let results: Vec<CheckResult> = problems.map(result_of).collect();
+    if results.is_empty() {
+        return vec![CheckResult::pass("a leader is elected; no run is held, has failed or is overdue")];
+    }
+    results
+}
+
+fn result_of(problem: &Problem) -> CheckResult {
+    let mut result = CheckResult::new(problem.level.status(), None, &problem.summary);
+    result.remedy.clone_from(&problem.details);
+    result.help(problem.next.to_string())
+}

@@ -1,0 +1,148 @@
+//! Family `maint`: maint's own replicas, version, CRDs and RBAC.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{CheckResult, Family, FamilyId, Input, Live, read};
+use crate::api::{Reason, SourceId, Status, crds, names};
+use crate::facts::{FailureKind, Observation, Pod};
+use crate::health::ProblemKind;
+use crate::kured::is_gated;
+use crate::state::VERSION;
+use crate::text::{count, list, quoted};
+
+pub(super) const FAMILY: Family = Family {
+    id: FamilyId::Service,
+    doc: "maint's replicas, version, CRDs and RBAC",
+    reads: &[SourceId::OwnPods, SourceId::DaemonSets, SourceId::Maintenances, SourceId::MaintenanceReports],
+    check,
+};
+
+const APPLY_CRDS: &str = "maint crds | kubectl apply --server-side --force-conflicts -f -";
+const MAX_LISTED: usize = 5;
+
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    let Some(live) = input.live else {
+        check_dump(input, &mut results);
+        return results;
+    };
+    let has_leader = live.health.find(ProblemKind::NoLeader).is_none();
+    match read(SourceId::OwnPods, &input.facts.own_pods, &mut results) {
+        Some(pods) if pods.is_empty() && !has_leader => return vec![not_installed(input)],
+        Some(pods) if pods.is_empty() => results.push(CheckResult::not_applicable("no replica runs in this cluster")),
+        Some(pods) => results.push(check_replicas(&pods)),
+        None => {}
+    }
+    if has_leader {
+        results.push(check_version(live.leader_version.as_deref()));
+    }
+    // The CRDs and RBAC of another version may rightly differ from those of this one.
+    let is_same_version = live.leader_version.as_deref().map_or(!has_leader, |version| version == VERSION);
+    let severity = if is_same_version { Status::Block } else { Status::Warn };
+    results.push(check_crds(input, live, severity));
+    results.push(check_access(input, live, severity));
+    results
+}
+
+/// A dump has the pods of all namespaces.
+fn check_dump(input: &Input<'_>, results: &mut Vec<CheckResult>) {
+    let (label, value) = names::LABEL_OWN_PODS;
+    let is_own = |pod: &&Pod| pod.metadata.labels.get(label).is_some_and(|found| found == value);
+    if let Some(pods) = read(SourceId::TargetPods, &input.facts.target_pods, results) {
+        let pods: Vec<&Pod> = pods.into_iter().filter(is_own).collect();
+        results.push(if pods.is_empty() { not_installed(input) } else { check_replicas(&pods) });
+    }
+}
+
+fn not_installed(input: &Input<'_>) -> CheckResult {
+    let consequence =
+        if is_gated(input.facts, input.settings) { ", but kured queries it, so no node can reboot" } else { "" };
+    CheckResult::new(Status::Block, None, format!("maint is not installed{consequence}"))
+        .help("install it (deploy/README.md); `maint doctor --pre` checks the cluster before that")
+}
+
+fn check_replicas(pods: &[&Pod]) -> CheckResult {
+    let running: Vec<&&Pod> = pods.iter().filter(|pod| !pod.is_finished() && !pod.is_terminating()).collect();
+    let ready = running.iter().filter(|pod| pod.is_ready()).count();
+    let message = format!("{ready} of {} Ready", count(running.len(), "replica"));
+    let status = match ready {
+        0 => Status::Block,
+        _ if ready < running.len() => Status::Warn,
+        _ => return CheckResult::pass(message),
+    };
+    let namespace = pods.first().map_or("", |pod| pod.metadata.namespace.as_str());
+    CheckResult::new(status, None, message).help(format!("kubectl -n {} get pods", quoted(namespace)))
+}
+
+fn check_version(leader: Option<&str>) -> CheckResult {
+    let leader = match leader {
+        Some(VERSION) => return CheckResult::pass(format!("the leader and this command are version {VERSION}")),
+        Some(other) => format!("is version {other}"),
+        None => "publishes no version".to_owned(),
+    };
+    CheckResult::new(Status::Warn, None, format!("the leader {leader}, and this command is version {VERSION}"))
+        .help("use the same version for both")
+}
+
+/// The paths of all fields in a CRD's schemas, such as `status.outbox.id`.
+fn fields_of(crd: &Value) -> BTreeSet<String> {
+    let versions = crd["spec"]["versions"].as_array().into_iter().flatten();
+    let mut open: Vec<(String, &Value)> =
+        versions.map(|version| (String::new(), &version["schema"]["openAPIV3Schema"])).collect();
+    let mut fields = BTreeSet::new();
+    while let Some((path, schema)) = open.pop() {
+        open.extend(schema.get("items").map(|items| (path.clone(), items)));
+        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+            fields.insert(format!("{path}{name}"));
+            open.push((format!("{path}{name}."), property));
+        }
+    }
+    fields
+}
+
+fn check_crds(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {
+    let facts = input.facts;
+    if matches!(facts.maintenances, Observation::Absent { .. })
+        || matches!(facts.maintenance_reports, Observation::Absent { .. })
+    {
+        return CheckResult::new(Status::Block, None, "maint's CRDs are not installed").help(APPLY_CRDS);
+    }
+    let Some(installed) = live.crds.known() else {
+        return CheckResult::not_applicable("the CRDs were not compared, because their definitions cannot be read");
+    };
+    let mut missing = Vec::new();
+    for expected in crds().unwrap_or_default() {
+        let same = installed.iter().find(|crd| crd["metadata"]["name"] == expected["metadata"]["name"]);
+        let kind = expected["spec"]["names"]["kind"].as_str().unwrap_or_default();
+        let found = same.map(fields_of).unwrap_or_default();
+        missing.extend(fields_of(&expected).difference(&found).map(|field| format!("{kind}.{field}")));
+    }
+    if missing.is_empty() {
+        return CheckResult::pass("the CRDs have every field of this version");
+    }
+    let message = format!("the CRDs are outdated, so the API server drops {}", list(missing, MAX_LISTED));
+    CheckResult::new(severity, None, message).help(APPLY_CRDS)
+}
+
+fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {
+    match &live.denied {
+        Observation::Known { value, .. } if value.is_empty() => CheckResult::pass("the service has its permissions"),
+        Observation::Known { value, .. } => {
+            let message = format!("the service may not {}", list(value, MAX_LISTED));
+            CheckResult::new(severity, None, message).help("apply the RBAC of this version again (deploy/README.md)")
+        }
+        Observation::Failed { kind: FailureKind::Forbidden, .. } => {
+            CheckResult::new(Status::Warn, None, "the service's RBAC was not checked: you lack the permissions")
+                .help(input.in_pod())
+        }
+        Observation::Failed { detail, .. } => {
+            let message = format!("the service's RBAC could not be checked: {detail}");
+            CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), message)
+        }
+        Observation::Absent { .. } | Observation::NotAsked => {
+            CheckResult::not_applicable("the service uses no service account of this cluster")
+        }
+    }
+}

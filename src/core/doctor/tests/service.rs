@@ -1,0 +1,172 @@
+//! Tests of the checks of maint's own installation, before and after it.
+
+use serde_json::{Value, json};
+
+use super::super::*;
+use super::{OF_MAINT, input};
+use crate::api::{NextStep, crds};
+use crate::facts::FailureKind;
+use crate::gates::testing::{World, known, now};
+use crate::health::{Level, Problem, ProblemKind};
+use crate::state::VERSION;
+
+struct Setup {
+    facts: Facts,
+    settings: Settings,
+    live: Live,
+}
+
+fn read<T>(value: T) -> Observation<T> {
+    Observation::Known { value, at: now() }
+}
+
+fn failed<T>(kind: FailureKind) -> Observation<T> {
+    Observation::Failed { kind, detail: "no".to_owned(), at: now() }
+}
+
+fn replica(ready: &str) -> Value {
+    json!({
+        "metadata": {"name": "maint-0", "namespace": "maint", "labels": {"app.kubernetes.io/name": "maint"}},
+        "spec": {}, "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]},
+    })
+}
+
+const NIGHT: &str = "{ name = 'night', days = ['mon'], start = '01:00', duration = '1h', zone = 'UTC' }";
+
+fn settings(text: &str) -> Settings {
+    Settings::parse(&format!("{text}\n[[notify.slack]]\nname = 'ops'\nurl_env = 'URL'"), "f").expect("settings")
+}
+
+impl Setup {
+    fn healthy() -> Self {
+        let mut facts = World::healthy().with_kured().case().facts;
+        facts.own_pods = known(&[replica("True")]);
+        (facts.maintenances, facts.maintenance_reports) = (known(&[]), known(&[]));
+        let live = Live {
+            health: Health { level: Level::Ok, problems: Vec::new() },
+            kubernetes: read("v1.31.0+k3s1".to_owned()),
+            crds: read(crds().expect("schemas")),
+            leader_version: Some(VERSION.to_owned()),
+            denied: read(Vec::new()),
+            is_in_cluster: false,
+        };
+        Self { facts, settings: settings(&format!("mode = 'auto'\nwindows = [{NIGHT}]")), live }
+    }
+
+    fn examine(&self, stage: Stage) -> Vec<(&'static Family, Vec<CheckResult>)> {
+        examine(&Input { stage, live: Some(&self.live), ..input(&self.facts, &self.settings) })
+    }
+
+    fn report(&mut self, kind: ProblemKind, level: Level) {
+        let next = NextStep::required("Do this", "maint unhalt");
+        let summary = format!("a problem: {kind}");
+        self.live.health.problems.push(Problem { kind, level, summary, details: Vec::new(), since: None, next });
+    }
+
+    fn drop_crd_field(&mut self) {
+        let mut installed = crds().expect("schemas");
+        let outbox = "/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/outbox/items/properties";
+        installed[0].pointer_mut(outbox).and_then(Value::as_object_mut).expect("fields").remove("lastError");
+        self.live.crds = read(installed);
+    }
+
+    fn deny_evictions(&mut self) {
+        let needed = service_access(&self.facts, &self.settings);
+        self.live.denied = read(needed.into_iter().filter(|access| access.resource == "pods/eviction").collect());
+    }
+
+    fn break_prometheus(&mut self) {
+        self.settings.kured.prometheus = "http://prometheus:9090".to_owned();
+        self.facts.kured_alerts = failed(FailureKind::Transport);
+    }
+}
+
+#[test]
+fn a_healthy_installation_passes() {
+    let found = Setup::healthy().examine(Stage::Installed);
+    for (family, results) in found.iter().filter(|(family, _)| OF_MAINT.contains(&family.id)) {
+        assert!(
+            !results.is_empty() && results.iter().all(|one| one.status == Status::Pass),
+            "{}: {results:?}",
+            family.id
+        );
+    }
+}
+
+#[test]
+fn reports_each_fault_of_the_installation() {
+    use Status::{Block, Unknown, Warn};
+    #[rustfmt::skip]
+    let rows: &[(fn(&mut Setup), Status, &str)] = &[
+        (|s| s.live.kubernetes = read("v1.30.14-eks-1".into()), Block, "Kubernetes v1.30.14-eks-1 is too old"),
+        (|s| s.live.kubernetes = failed(FailureKind::Server), Unknown, "cannot read the Kubernetes version"),
+        (|s| { s.facts.own_pods = known(&[]); s.report(ProblemKind::NoLeader, Level::Broken); }, Block, "not installed, but kured queries it"),
+        (|s| s.facts.own_pods = known(&[replica("False")]), Block, "0 of 1 replica Ready"),
+        (|s| s.facts.own_pods = known(&[replica("True"), replica("False")]), Warn, "1 of 2 replicas Ready"),
+        (|s| s.facts.own_pods = failed(FailureKind::Timeout), Unknown, "cannot read own-pods"),
+        (|s| s.live.leader_version = Some("9.0.0".into()), Warn, "the leader is version 9.0.0"),
+        (|s| s.live.leader_version = None, Warn, "the leader publishes no version"),
+        (|s| s.facts.maintenance_reports = Observation::Absent { at: now() }, Block, "CRDs are not installed"),
+        (Setup::drop_crd_field, Block, "drops Maintenance.status.outbox.lastError"),
+        (|s| { s.drop_crd_field(); s.live.leader_version = Some("0.0.1".into()); }, Warn, "the CRDs are outdated"),
+        (Setup::deny_evictions, Block, "the service may not create pods/eviction"),
+        (|s| s.live.denied = failed(FailureKind::Forbidden), Warn, "RBAC was not checked"),
+        (|s| s.live.denied = failed(FailureKind::Server), Unknown, "RBAC could not be checked"),
+        (|s| s.settings = settings("mode = 'auto'"), Block, "no window is configured"),
+        (|s| s.settings = settings(""), Warn, "mode is observe"),
+        (|s| s.settings.expected_duration_seconds = 3_601, Block, "window night is never open for the 1h"),
+        (|s| s.settings.election.lease_seconds = 21, Block, "`maint serve` refuses these settings"),
+        (|s| s.settings.notify = crate::config::Notify::default(), Warn, "no receiver is configured"),
+        (Setup::break_prometheus, Warn, "was not checked from inside the cluster"),
+        (|s| { s.break_prometheus(); s.live.is_in_cluster = true; }, Block, "blocks every run with kured"),
+        (|s| s.report(ProblemKind::RunFailed, Level::Attention), Block, "a problem: run-failed"),
+        (|s| s.report(ProblemKind::Halted, Level::Warning), Warn, "a problem: halted"),
+    ];
+    for (change, status, message) in rows {
+        let mut setup = Setup::healthy();
+        change(&mut setup);
+        let results: Vec<CheckResult> = setup.examine(Stage::Installed).into_iter().flat_map(|(_, all)| all).collect();
+        let found = results.iter().find(|result| result.message.contains(message));
+        assert_eq!(found.map(|result| result.status), Some(*status), "{message}: {results:#?}");
+        assert!(*status == Unknown || found.is_some_and(|result| !result.remedy.is_empty()), "{message}: no remedy");
+    }
+}
+
+#[test]
+fn a_short_window_is_useful_only_next_to_another() {
+    let short = |start: &str| NIGHT.replace("night", "short").replace("01:00", start).replace("1h", "10m");
+    for (start, warnings) in [("02:00", 0), ("00:50", 0), ("03:00", 1)] {
+        let results = lint(&settings(&format!("mode = 'auto'\nwindows = [{NIGHT}, {}]", short(start))), now());
+        assert!(results.len() == warnings && results.iter().all(|one| one.status == Status::Warn), "{results:?}");
+    }
+}
+
+#[test]
+fn before_the_installation_only_the_cluster_can_block() {
+    let mut setup = Setup::healthy();
+    let mut world = World::healthy().with_kured();
+    world.named(SourceId::KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]);
+    setup.facts = world.case().facts;
+    setup.report(ProblemKind::NoLeader, Level::Broken);
+    let worst =
+        |setup: &Setup, stage| setup.examine(stage).into_iter().flat_map(|(_, all)| all).map(|one| one.status).max();
+    assert_eq!(worst(&setup, Stage::Installed), Some(Status::Block));
+    assert_eq!(worst(&setup, Stage::BeforeInstall), Some(Status::Warn));
+    setup.live.denied = read(install_access(&setup.settings).into_iter().collect());
+    assert_eq!(worst(&setup, Stage::BeforeInstall), Some(Status::Block));
+}
+
+#[test]
+fn the_reviewed_permissions_follow_the_settings() {
+    let mut setup = Setup::healthy();
+    let needs = |setup: &Setup, text: &str| {
+        service_access(&setup.facts, &setup.settings).iter().any(|access| access.to_string() == text)
+    };
+    assert!(needs(&setup, "patch daemonsets of API group apps named kured in kube-system"));
+    assert!(needs(&setup, "get nodes/proxy") && !needs(&setup, "create pods in maint-canary"));
+    setup.settings.namespace = "ops".to_owned();
+    setup.settings.matrix.probe = crate::matrix::Probe::PodLog;
+    setup.settings.canary.enabled = true;
+    assert!(needs(&setup, "create configmaps in ops") && needs(&setup, "create pods in maint-canary"));
+    assert!(needs(&setup, "get pods/log in maint-probe") && !needs(&setup, "get nodes/proxy"));
+}

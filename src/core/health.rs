@@ -1,0 +1,232 @@
+//! The health verdict: whether maint can do its work, and whether anything needs the user.
+//!
+//! [`assess`] is the only place that decides this. `maint status`, `maint doctor` and `maint report` show its result.
+
+mod delivery;
+mod lock;
+mod nodes;
+mod runs;
+mod service;
+#[cfg(test)]
+mod tests;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+use crate::api::record::{Maintenance, MaintenanceReport};
+use crate::api::{NextStep, SourceId, Status};
+use crate::config::Settings;
+use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
+use crate::kured::{LockLocations, find_locks};
+
+pub use lock::holder_level;
+pub use service::{halt, is_leading};
+
+/// The sources that [`assess`] reads from the facts.
+pub const SOURCES: &[SourceId] = &[
+    SourceId::Nodes,
+    SourceId::ConfigMaps,
+    SourceId::Maintenances,
+    SourceId::MaintenanceReports,
+    SourceId::DaemonSets,
+    SourceId::OwnPods,
+];
+
+const MINUTE: i64 = 60;
+const HOUR: i64 = 60 * MINUTE;
+const DAY: i64 = 24 * HOUR;
+/// The most names in one summary.
+const MAX_NAMES: usize = 5;
+
+crate::api::names! {
+    /// How healthy maint is, from best to worst.
+    Level, "health level", {
+        /// Nothing is wrong.
+        Ok = "ok",
+        /// maint works, but the user should know something.
+        Warning = "warning",
+        /// Something could not be read.
+        Unknown = "unknown",
+        /// maint cannot do its work.
+        Broken = "broken",
+        /// A run is held or has failed.
+        Attention = "attention",
+    }
+}
+
+impl Level {
+    /// The status of a check with this result.
+    pub const fn status(self) -> Status {
+        match self {
+            Self::Ok => Status::Pass,
+            Self::Warning => Status::Warn,
+            Self::Unknown => Status::Unknown,
+            Self::Broken | Self::Attention => Status::Block,
+        }
+    }
+}
+
+crate::api::names! {
+    /// What is wrong. Problems of the same level are listed in this order, causes before their effects.
+    ProblemKind, "problem", {
+        /// A run is held.
+        RunHeld = "run-held",
+        /// A node's latest run failed.
+        RunFailed = "run-failed",
+        /// A post-check failed, or a path is broken.
+        CheckFailed = "check-failed",
+        /// Data could not be read.
+        Unreadable = "unreadable",
+        /// A user halted maint.
+        Halted = "halted",
+        /// No replica renews the Lease.
+        NoLeader = "no-leader",
+        /// A replica crashes, cannot start or is not Ready.
+        ReplicaUnhealthy = "replica-unhealthy",
+        /// kured's lock is invalid, or its holder does not release it.
+        LockStuck = "lock-stuck",
+        /// A node is not Ready or cordoned outside a run.
+        NodeUnavailable = "node-unavailable",
+        /// A notification was not delivered.
+        NotDelivered = "not-delivered",
+        /// A reboot request is older than `[monitor] overdue_days`.
+        RebootOverdue = "reboot-overdue",
+        /// A run or a request waits for the user.
+        WaitsForUser = "waits-for-user",
+    }
+}
+
+/// One thing that is wrong.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Problem {
+    /// What is wrong.
+    pub kind: ProblemKind,
+    /// How serious it is. Never [`Level::Ok`].
+    pub level: Level,
+    /// A short headline.
+    pub summary: String,
+    /// The cause, one statement per line.
+    pub details: Vec<String>,
+    /// When the problem started, if known.
+    pub since: Option<Timestamp>,
+    /// The command that helps.
+    pub next: NextStep,
+}
+
+impl Problem {
+    fn new(kind: ProblemKind, level: Level, summary: impl Into<String>, next: NextStep) -> Self {
+        Self { kind, level, summary: summary.into(), details: Vec::new(), since: None, next }
+    }
+
+    fn detail(mut self, detail: impl Into<String>) -> Self {
+        self.details.extend(Some(detail.into()).filter(|detail| !detail.is_empty()));
+        self
+    }
+
+    fn since(self, since: Option<Timestamp>) -> Self {
+        Self { since, ..self }
+    }
+}
+
+/// The verdict.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Health {
+    /// The level of the worst problem.
+    pub level: Level,
+    /// The problems, worst first.
+    pub problems: Vec<Problem>,
+}
+
+impl Health {
+    /// The first problem of a kind.
+    pub fn find(&self, kind: ProblemKind) -> Option<&Problem> {
+        self.problems.iter().find(|problem| problem.kind == kind)
+    }
+}
+
+/// The input of [`assess`].
+#[derive(Debug, Clone, Copy)]
+pub struct HealthInput<'a> {
+    /// The [`SOURCES`].
+    pub facts: &'a Facts,
+    /// The leader's Lease; absent if it does not exist.
+    pub lease: &'a Observation<Lease>,
+    /// All Maintenances, including finished ones.
+    pub records: &'a [Maintenance],
+    /// All reports, for their notifications.
+    pub reports: &'a [MaintenanceReport],
+    /// Why `records` or `reports` are incomplete.
+    pub errors: &'a [String],
+    /// The settings.
+    pub settings: &'a Settings,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+impl HealthInput<'_> {
+    /// Whether more than `seconds` have passed since a known time.
+    fn is_older(&self, at: Option<Timestamp>, seconds: i64) -> bool {
+        at.is_some_and(|at| self.now.duration_since(at).as_secs() > seconds)
+    }
+
+    /// Whether a run is in flight on any node.
+    fn is_busy(&self) -> bool {
+        self.records.iter().any(|record| record.phase().is_in_flight())
+    }
+}
+
+/// Finds everything that is wrong.
+pub fn assess(input: &HealthInput<'_>) -> Health {
+    let mut problems = runs::problems(input);
+    problems.extend(service::problems(input));
+    problems.extend(lock::problems(input));
+    problems.extend(nodes::problems(input));
+    problems.extend(delivery::problems(input));
+    problems.extend(unreadable(input));
+    // Any other problem is the likely cause of a blocked request.
+    if problems.is_empty() {
+        problems = runs::blocked(input);
+    }
+    problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), problem.kind));
+    Health { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
+}
+
+fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
+    let facts = input.facts;
+    let mut details: Vec<String> = halt(facts, input.settings, input.now).err().into_iter().collect();
+    details.extend(read_error("leader", input.lease));
+    details.extend(input.errors.iter().cloned());
+    details.extend(list_errors("Maintenances", &facts.maintenances));
+    details.extend(list_errors("nodes", &facts.nodes));
+    if let LockLocations::Unreadable(why) = find_locks(facts) {
+        details.push(format!("kured's lock: {why}"));
+    }
+    details.extend(list_errors("reports", &facts.maintenance_reports));
+    // The viewer role of release 0.1.0 cannot list pods, which only warns.
+    if !matches!(facts.own_pods, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
+        details.extend(list_errors("replicas", &facts.own_pods));
+    }
+    let next = NextStep::required("Check your access and the API server; see", "maint explain ObservationFailed");
+    let problem = Problem::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
+    (!details.is_empty()).then_some(Problem { details, ..problem })
+}
+
+/// Describes why a source could not be read. Returns `None` if it was read or is absent.
+fn read_error<T>(what: &str, observation: &Observation<T>) -> Option<String> {
+    match observation {
+        Observation::Known { .. } | Observation::Absent { .. } => None,
+        Observation::NotAsked => Some(format!("{what}: not queried")),
+        Observation::Failed { kind, detail, .. } => Some(format!("{what} ({kind}): {detail}")),
+    }
+}
+
+/// Describes why a list could not be read, or each of its malformed items.
+fn list_errors<T>(what: &str, listed: &Listed<T>) -> Vec<String> {
+    let malformed = listed.known().into_iter().flatten().filter_map(|item| match item {
+        Item::Good(_) => None,
+        Item::Malformed(bad) => Some(bad.to_string()),
+    });
+    read_error(what, listed).into_iter().chain(malformed).collect()
+}

@@ -1,0 +1,73 @@
+//! kured's lock, if it blocks every run and is not about to be released.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::{DAY, HOUR, HealthInput, Level, Problem, ProblemKind};
+use crate::api::NextStep;
+use crate::facts::{Item, Maintenance};
+use crate::kured::lock::MANUAL;
+use crate::kured::{Holder, LockLocations, find_locks, inspect_lock};
+use crate::text::quoted;
+
+/// How serious it is that this holder has kured's lock.
+pub fn holder_level(holder: &Holder, records: &[&Maintenance], now: Timestamp) -> Level {
+    let age = holder.created.map(|created| now.duration_since(created).as_secs());
+    let is_in_a_run = |run: &&Maintenance| run.in_flight() && (holder.is_maint || run.node_name == holder.name);
+    match age {
+        _ if holder.is_maint && holder.record.is_none() => Level::Broken,
+        _ if holder.is_orphaned() && holder.ttl_seconds == 0 => Level::Broken,
+        _ if records.iter().any(is_in_a_run) => Level::Ok,
+        Some(age) if age > DAY => Level::Broken,
+        // kured keeps its lock after a run for `--lock-release-delay`.
+        Some(age) if age <= HOUR && !holder.is_orphaned() && holder.name != MANUAL => Level::Ok,
+        _ => Level::Warning,
+    }
+}
+
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    let facts = input.facts;
+    // Without the nodes and the runs, every holder would appear to be gone.
+    let (LockLocations::Found(places), Some(nodes), Some(_)) =
+        (find_locks(facts), facts.nodes.known(), facts.maintenances.known())
+    else {
+        return Vec::new();
+    };
+    let names = nodes.iter().filter_map(|item| match item {
+        Item::Good(node) => Some(node.metadata.name.as_str()),
+        Item::Malformed(bad) => bad.object.strip_prefix("Node "),
+    });
+    let names: BTreeSet<&str> = names.collect();
+    let records: Vec<&Maintenance> = facts.maintenances.good().collect();
+    let mut problems = Vec::new();
+    for place in &places {
+        let observed = inspect_lock(place, &names, &records, input.now);
+        let which = match places.len() {
+            1 => String::new(),
+            _ => format!(" --daemon-set {}", quoted(&format!("{}/{}", place.namespace, place.name))),
+        };
+        let problem = |level, summary: String, next| {
+            Problem::new(ProblemKind::LockStuck, level, summary, next).detail(&observed.consequence)
+        };
+        if observed.parse_error.is_some() || !place.format_matches() {
+            let command = format!("maint lock release --garbage --yes{which}");
+            let next = NextStep::required("If no node is rebooting, remove it", command);
+            problems.push(problem(Level::Broken, "STUCK: kured's lock is invalid".to_owned(), next));
+            continue;
+        }
+        for holder in &observed.holders {
+            let level = holder_level(holder, &records, input.now);
+            let release = format!("maint lock release --holder {}", quoted(&holder.name));
+            let (gone, next) = if holder.is_orphaned() {
+                (", a deleted node", NextStep::required("To release it", format!("{release}{which}")))
+            } else {
+                ("", NextStep::required("If no node is rebooting, release it", format!("{release} --yes{which}")))
+            };
+            let label = if level == Level::Broken { "STUCK" } else { "LOCKED" };
+            let summary = format!("{label}: kured's lock is held by {}{gone}", holder.name);
+            problems.extend((level > Level::Ok).then(|| problem(level, summary, next).since(holder.created)));
+        }
+    }
+    problems
+}

@@ -1,0 +1,53 @@
+//! Nodes that are unavailable outside a run. They count against `max_unavailable`, so other nodes wait.
+
+use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use crate::api::{Document, Hold, NextStep, is_expired, names};
+use crate::facts::{Node, TriState};
+use crate::text::{list, quoted};
+
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    // Without the runs, the cordon of a run would appear to be left over.
+    if input.facts.maintenances.known().is_none() {
+        return Vec::new();
+    }
+    let busy: Vec<&str> =
+        input.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
+    let counts = |node: &&Node| {
+        let name = &node.metadata.name;
+        let is_ignored = input.settings.limits.ignore_nodes.contains(name) && !node.is_control_plane();
+        !is_ignored && !busy.contains(&name.as_str())
+    };
+    let (ready, down): (Vec<&Node>, Vec<&Node>) = input
+        .facts
+        .nodes
+        .good()
+        .filter(counts)
+        .partition(|node| node.condition("Ready").is_some_and(|ready| ready.status == TriState::True));
+    let (on_hold, free): (Vec<&Node>, Vec<&Node>) =
+        ready.into_iter().filter(|node| node.unschedulable).partition(|node| is_on_hold(input, node));
+    let (left_over, foreign): (Vec<&Node>, Vec<&Node>) =
+        free.into_iter().partition(|node| node.unschedulable_manager.as_deref() == Some(names::FIELD_MANAGER));
+    let problem = |nodes: &[&Node], level, (label, what): (&str, &str), next: fn(&str) -> NextStep| {
+        let first = quoted(&nodes.first()?.metadata.name);
+        let summary = format!("{label} {}: {what}", list(nodes.iter().map(|node| &node.metadata.name), MAX_NAMES));
+        Some(Problem::new(ProblemKind::NodeUnavailable, level, summary, next(&first)))
+    };
+    let uncordon = |node: &str| NextStep::required("When it may be used again", format!("kubectl uncordon {node}"));
+    let found = [
+        problem(&down, Level::Warning, ("NOT READY", "other nodes wait"), |_| {
+            NextStep::required("Check its console and power; see", "maint explain NodeNotReady")
+        }),
+        problem(&left_over, Level::Broken, ("CORDONED", "left by a finished run; other nodes wait"), uncordon),
+        problem(&foreign, Level::Warning, ("CORDONED", "not by maint; other nodes wait"), uncordon),
+        problem(&on_hold, Level::Warning, ("CORDONED", "on hold; other nodes wait"), |node| {
+            NextStep::optional("When it may be used again", format!("maint release {node} && kubectl uncordon {node}"))
+        }),
+    ];
+    found.into_iter().flatten().collect()
+}
+
+/// A hold that cannot be parsed counts as set.
+fn is_on_hold(input: &HealthInput<'_>, node: &Node) -> bool {
+    let hold = node.metadata.annotations.get(names::ANNOTATION_HOLD).map(|text| Hold::parse(text));
+    hold.is_some_and(|hold| !hold.is_ok_and(|hold| is_expired(hold.until, input.now)))
+}

@@ -1,0 +1,149 @@
+//! Runs that are held or have failed, and requests that wait too long.
+//!
+//! A failed run counts until its node has rebooted or a later run on it has started. After a day it counts only while
+//! the node still waits for maintenance.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
+use crate::api::{NextStep, Phase, Reason, SelfResolving, Time, Trigger};
+use crate::text::{count, list, quoted};
+
+/// Reasons for which a request waits because the user chose so.
+const INTENDED: [Reason; 3] = [Reason::Halted, Reason::NodeOnHold, Reason::ObserveMode];
+
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    for record in input.records {
+        by_node.entry(&record.spec.node_name).or_default().push(record);
+    }
+    let mut problems: Vec<Problem> = input.records.iter().filter_map(unfinished).collect();
+    problems.extend(by_node.values().filter_map(|records| failed(input, records)));
+    problems.extend(overdue(input));
+    problems
+}
+
+fn name_of(record: &Maintenance) -> &str {
+    record.metadata.name.as_deref().unwrap_or_default()
+}
+
+fn created(record: &Maintenance) -> Option<Timestamp> {
+    record.metadata.creation_timestamp.as_ref().map(|time| time.0)
+}
+
+/// When the current phase started.
+fn entered(record: &Maintenance) -> Option<Timestamp> {
+    record.status.as_ref()?.step_started_at.as_ref().and_then(Time::instant)
+}
+
+fn of_run(kind: ProblemKind, level: Level, summary: String, record: &Maintenance) -> Problem {
+    let show = || NextStep::required("For details", format!("maint show {}", quoted(name_of(record))));
+    let next = record.next_steps().into_iter().next().unwrap_or_else(show);
+    let cause = record.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
+        let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
+        format!("run {}{outcome}{}{message}", name_of(record), if message.is_empty() { "" } else { ": " })
+    });
+    Problem::new(kind, level, summary, next).detail(cause).since(entered(record))
+}
+
+fn unfinished(record: &Maintenance) -> Option<Problem> {
+    let node = &record.spec.node_name;
+    match record.phase() {
+        Phase::Held => {
+            let summary = format!("HELD {node}: operator action required; no other run starts");
+            Some(of_run(ProblemKind::RunHeld, Level::Attention, summary, record))
+        }
+        Phase::Returning if record.next_steps().iter().any(|step| step.required) => {
+            Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), record))
+        }
+        _ => None,
+    }
+}
+
+/// The failure of a node's latest run, while it counts.
+fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> {
+    if of_node.iter().any(|record| record.phase().is_in_flight()) {
+        return None;
+    }
+    let ended = of_node.iter().filter(|record| matches!(record.phase(), Phase::Failed | Phase::Succeeded));
+    let latest = ended.max_by_key(|record| (entered(record), created(record)))?;
+    let name = &latest.spec.node_name;
+    let boot_before = latest.status.as_ref()?.node.as_ref().map(|node| node.boot_id_before.as_str());
+    let has_rebooted = input.facts.nodes.good().any(|node| {
+        node.metadata.name == *name && !node.boot_id.is_empty() && boot_before.is_some_and(|boot| boot != node.boot_id)
+    });
+    let still_waits = of_node.iter().any(|record| record.phase() == Phase::Pending);
+    let is_old = input.is_older(entered(latest).or_else(|| created(latest)), DAY) && !still_waits;
+    (latest.phase() == Phase::Failed && !has_rebooted && !is_old).then(|| {
+        of_run(ProblemKind::RunFailed, Level::Attention, format!("FAILED {name}: the node was not maintained"), latest)
+    })
+}
+
+/// When the node first needed this reboot. Each failed attempt is followed by a new request for the same boot.
+fn requested_at(request: &Maintenance, records: &[Maintenance]) -> Option<Timestamp> {
+    let spec = &request.spec;
+    let is_same = |other: &&Maintenance| {
+        spec.boot_id.is_some() && other.spec.boot_id == spec.boot_id && other.spec.node_name == spec.node_name
+    };
+    records.iter().filter(is_same).chain([request]).filter_map(created).min()
+}
+
+/// Whether this is an unattended request whose node has needed its reboot for more than `days`. 0 means never.
+fn is_overdue(request: &Maintenance, records: &[Maintenance], days: u32, now: Timestamp) -> bool {
+    days > 0
+        && request.phase() == Phase::Pending
+        && request.spec.trigger == Trigger::Unattended
+        && requested_at(request, records).is_some_and(|at| now.duration_since(at).as_secs() > i64::from(days) * DAY)
+}
+
+fn blockers(record: &Maintenance) -> impl Iterator<Item = &FindingRecord> {
+    record.status.iter().flat_map(|status| &status.findings).filter(|finding| finding.blocks())
+}
+
+fn nodes_of(records: &[&Maintenance]) -> String {
+    list(records.iter().map(|record| &record.spec.node_name), MAX_NAMES)
+}
+
+fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
+    let days = input.settings.monitor.overdue_days;
+    let mut late: Vec<&Maintenance> =
+        input.records.iter().filter(|record| is_overdue(record, input.records, days, input.now)).collect();
+    late.sort_by_cached_key(|record| requested_at(record, input.records));
+    let is_on_hold = |record: &&&Maintenance| blockers(record).any(|one| one.reason == Reason::NodeOnHold.as_str());
+    let (oldest, level) = match late.iter().find(|record| !is_on_hold(record)) {
+        Some(record) => (record, Level::Broken),
+        None => (late.first()?, Level::Warning),
+    };
+    let summary = format!("OVERDUE {}: no reboot for more than {}", nodes_of(&late), count(days, "day"));
+    let plan = format!("maint plan {}", quoted(&oldest.spec.node_name));
+    let next = NextStep::required("To see what it waits for", plan);
+    Some(Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(requested_at(oldest, input.records)))
+}
+
+/// Requests that a gate blocks until the user acts, grouped by reason.
+pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
+    let needs_user = |finding: &&FindingRecord| {
+        finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
+            && !INTENDED.iter().any(|reason| finding.reason == reason.as_str())
+    };
+    let mut by_reason: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    for record in input.records.iter().filter(|record| record.phase() == Phase::Pending) {
+        if let Some(finding) = blockers(record).find(needs_user) {
+            by_reason.entry(&finding.reason).or_default().push(record);
+        }
+    }
+    let problem = |(reason, records): (&str, Vec<&Maintenance>)| {
+        let next =
+            NextStep::required("It does not resolve by itself; see", format!("maint explain {}", quoted(reason)));
+        Problem::new(
+            ProblemKind::WaitsForUser,
+            Level::Warning,
+            format!("BLOCKED {}: {reason}", nodes_of(&records)),
+            next,
+        )
+    };
+    by_reason.into_iter().map(problem).collect()
+}

@@ -1,0 +1,144 @@
+//! The service itself: the halt, the leader, the replicas, and its post-checks and sweeps.
+
+use jiff::Timestamp;
+
+use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
+use crate::api::{Document, Halt, NextStep, is_expired, names};
+use crate::config::Settings;
+use crate::facts::{Facts, FailureKind, Item, Lease, MaintenanceReport, Observation, Pod};
+use crate::text::{count, quoted};
+
+/// A replica exits when it loses its Lease, so fewer restarts than this are normal.
+const CRASH_RESTARTS: i64 = 3;
+/// Twice the kubelet's longest delay between two restarts.
+const RECENT_EXIT_SECONDS: i64 = 10 * MINUTE;
+/// How long a replica may take to become Ready.
+const START_SECONDS: i64 = 5 * MINUTE;
+
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    let mut problems: Vec<Problem> = input.facts.maintenance_reports.good().filter_map(failed_check).collect();
+    if let Ok(Some(halt)) = halt(input.facts, input.settings, input.now) {
+        let summary = format!("HALTED by {}: {}", halt.by, halt.reason);
+        let next = NextStep::optional("To continue", "maint unhalt");
+        let until = halt.until.map(|until| format!("until {until}")).unwrap_or_default();
+        problems.push(
+            Problem::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
+        );
+    }
+    problems.extend(no_leader(input));
+    problems.extend(input.facts.own_pods.good().filter_map(|pod| unhealthy_replica(input, pod)));
+    if let Observation::Failed { kind: FailureKind::Forbidden, .. } = input.facts.own_pods {
+        let command = format!("kubectl -n {} auth can-i list pods", quoted(&input.settings.namespace));
+        let next = NextStep::optional("Role maint-viewer grants it. To check", command);
+        let summary = "NOT CHECKED: you may not list maint's pods";
+        problems.push(Problem::new(ProblemKind::ReplicaUnhealthy, Level::Warning, summary, next));
+    }
+    problems
+}
+
+/// The active halt, if any.
+/// Fails if it cannot be read, which maint treats as a halt.
+pub fn halt(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Option<Halt>, String> {
+    if let Some(why) = read_error("halt", &facts.config_maps) {
+        return Err(why);
+    }
+    let name = names::CONTROL_CONFIG_MAP;
+    for item in facts.config_maps.known().into_iter().flatten() {
+        match item {
+            Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => {
+                return Err(format!("halt: {bad}; treated as halted"));
+            }
+            Item::Good(map) if map.metadata.name == name => {
+                let halt = map.data.get(names::CONTROL_HALT_KEY).map(|text| Halt::parse(text)).transpose();
+                return halt.map(|halt| halt.filter(|halt| !is_expired(halt.until, now))).map_err(|error| {
+                    let namespace = &settings.namespace;
+                    format!("halt: ConfigMap {namespace}/{name} {error}; treated as halted until `maint unhalt`")
+                });
+            }
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the Lease was renewed or released within its duration.
+fn is_fresh(lease: &Lease, settings: &Settings, now: Timestamp) -> bool {
+    let limit = lease.duration_seconds.unwrap_or_default().max(settings.election.lease_seconds.into());
+    lease.renew_time.is_some_and(|renewed| now.duration_since(renewed).as_secs() <= limit)
+}
+
+/// Whether the Lease has a holder that renews it.
+pub fn is_leading(lease: &Lease, settings: &Settings, now: Timestamp) -> bool {
+    !lease.holder.is_empty() && is_fresh(lease, settings, now)
+}
+
+fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
+    let (level, detail, since) = match input.lease {
+        Observation::Absent { .. } => (Level::Broken, "no leader has ever been elected".to_owned(), None),
+        Observation::Known { value: lease, .. } if !is_leading(lease, input.settings, input.now) => {
+            let (level, detail) = match lease.holder.as_str() {
+                // Another replica takes a released Lease within seconds.
+                "" if is_fresh(lease, input.settings, input.now) => {
+                    (Level::Warning, "the leader is changing".to_owned())
+                }
+                "" => (Level::Broken, "the Lease was released, and no replica took it".to_owned()),
+                holder => (Level::Broken, format!("{holder} stopped renewing the Lease")),
+            };
+            (level, detail, lease.renew_time)
+        }
+        _ => return None,
+    };
+    let next =
+        NextStep::required("Check the replicas", format!("kubectl -n {} get pods", quoted(&input.settings.namespace)));
+    let problem = Problem::new(ProblemKind::NoLeader, level, "NO LEADER: no run starts or continues", next);
+    Some(problem.detail(detail).since(since))
+}
+
+fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
+    if pod.is_terminating() || pod.is_finished() {
+        return None;
+    }
+    let name = &pod.metadata.name;
+    let kubectl = |verb: &str| format!("kubectl -n {} {verb} {}", quoted(&pod.metadata.namespace), quoted(name));
+    let diagnosis = pod.diagnosis.as_deref().cloned().unwrap_or_default();
+    let is_backing_off = diagnosis.waiting.as_ref().is_some_and(|cause| cause.reason == "CrashLoopBackOff");
+    let last_exit = diagnosis.exit.as_ref().and_then(|exit| exit.at);
+    let restarts_often =
+        pod.restarts >= CRASH_RESTARTS && last_exit.is_some() && !input.is_older(last_exit, RECENT_EXIT_SECONDS);
+    if is_backing_off || restarts_often {
+        // A Ready replica may have recovered.
+        let level = if pod.is_ready() { Level::Warning } else { Level::Broken };
+        let summary = format!("CRASHING: replica {name}, {}", count(pod.restarts, "restart"));
+        let next = NextStep::required("Read its log", kubectl("logs --previous"));
+        let exit = diagnosis.exit.map(|exit| format!("exit code {}: {}", exit.code, exit.cause));
+        return Some(
+            Problem::new(ProblemKind::ReplicaUnhealthy, level, summary, next).detail(exit.unwrap_or_default()),
+        );
+    }
+    let ready = pod.conditions.iter().find(|condition| condition.kind == "Ready");
+    let since = ready.and_then(|ready| ready.last_transition).or(pod.metadata.created);
+    let level = match diagnosis.waiting {
+        _ if pod.is_ready() => return None,
+        Some(_) => Level::Broken,
+        // A replica that a run has evicted may have no node until the uncordon.
+        None if input.is_older(since, START_SECONDS) && !input.is_busy() => Level::Warning,
+        None => return None,
+    };
+    let next = NextStep::required("Read its events", kubectl("describe pod"));
+    let problem = Problem::new(ProblemKind::ReplicaUnhealthy, level, format!("NOT READY: replica {name}"), next);
+    Some(problem.detail(pod.not_ready_reason()).since(since))
+}
+
+fn failed_check(report: &MaintenanceReport) -> Option<Problem> {
+    if !report.is_open() || report.verdict.is_none() {
+        return None;
+    }
+    let command = format!("maint report {}", quoted(&report.metadata.name));
+    let (level, accepted) = match &report.accepted_by {
+        Some(by) => (Level::Warning, format!("accepted by {by}")),
+        None => (Level::Broken, String::new()),
+    };
+    let summary = format!("UNHEALTHY: the {} failed", report.kind);
+    let problem = Problem::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
+    Some(problem.detail(&report.message).detail(accepted).since(Some(report.created)))
+}

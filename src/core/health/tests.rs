@@ -1,0 +1,283 @@
+//! Tests of the verdict on a healthy cluster with one change.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::facts::Source as _;
+use crate::gates::testing::{ago, known, kured_daemon_set, node, now};
+
+struct Cluster {
+    nodes: Vec<Value>,
+    kured: Value,
+    config_maps: Vec<Value>,
+    pods: Vec<Value>,
+    lease: Option<Value>,
+    records: Vec<Value>,
+    reports: Vec<Value>,
+    settings: Settings,
+    /// Changes the facts after they were built.
+    edit: fn(&mut Facts),
+}
+
+fn lease(holder: &str, age: i64) -> Value {
+    json!({"metadata": {"name": "maint"}, "spec": {"holderIdentity": holder, "renewTime": ago(age)}})
+}
+
+fn failed<T>(kind: FailureKind) -> Observation<T> {
+    Observation::Failed { kind, detail: "no".to_owned(), at: now() }
+}
+
+impl Cluster {
+    fn healthy() -> Self {
+        let replica = json!({
+            "metadata": {"name": "maint-0", "namespace": "maint", "creationTimestamp": ago(DAY)}, "spec": {},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
+        });
+        Self {
+            nodes: vec![node("worker1"), node("worker2")],
+            kured: kured_daemon_set(),
+            config_maps: Vec::new(),
+            pods: vec![replica],
+            lease: Some(lease("maint-0", 3)),
+            records: Vec::new(),
+            reports: Vec::new(),
+            settings: Settings::default(),
+            edit: |_| {},
+        }
+    }
+
+    /// Adds a run on worker2 that was created and entered its phase `age` seconds ago, and returns its status.
+    fn run(&mut self, phase: &str, outcome: &str, age: i64) -> &mut Value {
+        let boot = &self.nodes[1]["status"]["nodeInfo"]["bootID"];
+        let name = format!("run-{}", self.records.len());
+        self.records.push(json!({
+            "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
+            "metadata": {"name": name, "uid": name, "creationTimestamp": ago(age)},
+            "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended", "bootID": boot},
+            "status": {"phase": phase, "outcome": outcome, "stepStartedAt": ago(age), "node": {"bootIdBefore": boot}},
+        }));
+        &mut self.records.last_mut().expect("a run")["status"]
+    }
+
+    fn runs(&mut self, runs: &[(&str, i64)]) {
+        for (phase, age) in runs {
+            self.run(phase, if *phase == "Failed" { "DrainDeadline" } else { "" }, *age);
+        }
+    }
+
+    fn request_blocked_by(&mut self, reason: &str, heals: &str, age: i64) {
+        self.run("Pending", "", age)["findings"] = json!([{"gate": "g", "status": "block", "reason": reason, "message": "", "outlook": {"needs": "", "heals": heals}}]);
+    }
+
+    /// Adds a finished run with a notification for which `ops` failed `age` seconds ago, unless it accepted it.
+    fn notified(&mut self, severity: &str, age: i64, delivered_to: &[&str]) {
+        let pending = json!({"receiver": "ops", "attempts": 3, "firstAttemptAt": ago(age), "lastAttemptAt": ago(age)});
+        let pending = if delivered_to.contains(&"ops") { Vec::new() } else { vec![pending] };
+        self.run("Succeeded", "Proven", age)["outbox"] = json!([{
+            "id": "1", "kind": "held", "severity": severity, "text": "", "createdAt": ago(age),
+            "deliveredTo": delivered_to, "pending": pending, "lastError": "ops: HTTP 500",
+        }]);
+    }
+
+    fn lock(&mut self, holder: &str, age: i64) {
+        self.set_lock(&json!({"nodeID": holder, "created": ago(age), "TTL": 0}).to_string());
+    }
+
+    fn set_lock(&mut self, text: &str) {
+        self.kured["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": text});
+    }
+
+    fn cordon(&mut self, manager: &str) {
+        self.nodes[1]["spec"]["unschedulable"] = json!(true);
+        self.nodes[1]["metadata"]["managedFields"] =
+            json!([{"manager": manager, "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
+    }
+
+    fn replica(&mut self, ready: &str, restarts: i64, waiting: &str, exited: i64) {
+        let container = json!({
+            "restartCount": restarts, "state": {"waiting": {"reason": waiting}},
+            "lastState": {"terminated": {"exitCode": 1, "reason": "Error", "finishedAt": ago(exited)}},
+        });
+        self.pods[0]["status"]["containerStatuses"] = json!([container]);
+        self.pods[0]["status"]["conditions"][0]["status"] = json!(ready);
+    }
+
+    fn halt(&mut self, text: &str) {
+        self.config_maps = vec![json!({"metadata": {"name": "maint-control"}, "data": {"halt": text}})];
+    }
+
+    fn check(&mut self, verdict: &str) {
+        self.reports.push(json!({
+            "apiVersion": "maint.dev/v1alpha1", "kind": "MaintenanceReport",
+            "metadata": {"name": "sweep-1", "creationTimestamp": ago(HOUR)}, "spec": {"kind": "sweep"},
+            "status": {"verdict": verdict},
+        }));
+    }
+
+    fn assess(&self) -> Health {
+        let mut facts = Facts {
+            nodes: known(&self.nodes),
+            daemon_sets: known(std::slice::from_ref(&self.kured)),
+            config_maps: known(&self.config_maps),
+            own_pods: known(&self.pods),
+            maintenances: known(&self.records),
+            maintenance_reports: known(&self.reports),
+            ..Facts::default()
+        };
+        (self.edit)(&mut facts);
+        let lease = match self.lease.as_ref().map(Lease::item) {
+            Some(Item::Good(value)) => Observation::Known { value, at: now() },
+            _ => Observation::Absent { at: now() },
+        };
+        let records: Vec<Maintenance> = serde_json::from_value(json!(self.records)).expect("Maintenances");
+        let reports: Vec<MaintenanceReport> = serde_json::from_value(json!(self.reports)).expect("reports");
+        let settings = &self.settings;
+        assess(&HealthInput {
+            facts: &facts,
+            lease: &lease,
+            records: &records,
+            reports: &reports,
+            errors: &[],
+            settings,
+            now: now(),
+        })
+    }
+}
+
+/// The change, and the problems that it causes as `level kind: command`.
+type Row = (&'static str, fn(&mut Cluster), &'static str);
+
+fn check(rows: &[Row]) {
+    for (name, change, expected) in rows {
+        let mut cluster = Cluster::healthy();
+        change(&mut cluster);
+        let health = cluster.assess();
+        let found = health.problems.iter().map(|one| format!("{} {}: {}", one.level, one.kind, one.next.command));
+        assert_eq!(found.collect::<Vec<_>>().join("; "), *expected, "{name}: {health:#?}");
+        assert_eq!(health.level.as_str(), expected.split_once(' ').map_or("ok", |(level, _)| level), "{name}");
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_failed_run_counts_until_it_is_made_good() {
+    const FAILED: &str = "attention run-failed: maint reboot worker2";
+    check(&[
+        ("no runs", |_| {}, ""),
+        ("in progress", |c| c.runs(&[("Draining", 5)]), ""),
+        ("held", |c| { c.run("Held", "NodeNotBack", 9 * DAY); }, "attention run-held: maint explain NodeNotBack"),
+        ("a phase of a later version", |c| c.runs(&[("Resting", 5)]), "attention run-held: maint resume run-0"),
+        ("failed", |c| c.runs(&[("Failed", 8)]), FAILED),
+        ("after an earlier success", |c| c.runs(&[("Succeeded", HOUR), ("Failed", 8)]), FAILED),
+        ("a cancelled retry", |c| c.runs(&[("Failed", HOUR), ("Cancelled", 8)]), FAILED),
+        ("a retry in flight", |c| c.runs(&[("Failed", HOUR), ("Draining", 8)]), ""),
+        ("a later success", |c| c.runs(&[("Failed", HOUR), ("Succeeded", 8)]), ""),
+        ("rebooted since", |c| c.run("Failed", "DrainDeadline", 8)["node"]["bootIdBefore"] = json!("old"), ""),
+        ("a day ago", |c| c.runs(&[("Failed", DAY)]), FAILED),
+        ("over a day ago", |c| c.runs(&[("Failed", DAY + 1)]), ""),
+        ("and the node still waits", |c| c.runs(&[("Failed", 3 * DAY), ("Pending", 3 * DAY)]), FAILED),
+        ("cancelled", |c| c.runs(&[("Cancelled", 8)]), ""),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_request_may_wait_but_not_for_ever() {
+    const OVERDUE: &str = "broken reboot-overdue: maint plan worker2";
+    check(&[
+        ("a week", |c| c.runs(&[("Pending", 7 * DAY)]), ""),
+        ("longer", |c| c.runs(&[("Pending", 7 * DAY + 1)]), OVERDUE),
+        ("a new request for the same boot", |c| c.runs(&[("Cancelled", 8 * DAY), ("Pending", 5)]), OVERDUE),
+        ("never overdue", |c| { c.runs(&[("Pending", 99 * DAY)]); c.settings.monitor.overdue_days = 0; }, ""),
+        ("on hold", |c| c.request_blocked_by("NodeOnHold", "no", 8 * DAY), "warning reboot-overdue: maint plan worker2"),
+        ("blocked for a while", |c| c.request_blocked_by("BackupRunning", "yes", 5), ""),
+        ("observed", |c| c.request_blocked_by("ObserveMode", "no", 5), ""),
+        ("blocked until the user acts", |c| c.request_blocked_by("HPAConflict", "no", 5), "warning waits-for-user: maint explain HPAConflict"),
+        ("a go", |c| { c.runs(&[("Returning", 5)]); c.records[0]["spec"]["action"] = json!("external"); }, "warning waits-for-user: maint done run-0"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_lock_is_stuck_if_its_holder_will_not_release_it() {
+    check(&[
+        ("a deleted node", |c| c.lock("old", 5), "broken lock-stuck: maint lock release --holder old"),
+        ("invalid", |c| c.set_lock("x"), "broken lock-stuck: maint lock release --garbage --yes"),
+        ("a deleted run", |c| c.lock("maint:worker2", 5), "broken lock-stuck: maint lock release --holder maint:worker2 --yes"),
+        ("a run", |c| { c.lock("maint:worker2", 2 * DAY); c.runs(&[("Draining", 5)]); }, ""),
+        ("kured, in a run", |c| { c.lock("worker2", 2 * DAY); c.runs(&[("Returning", 5)]); }, ""),
+        ("kured, after a run", |c| c.lock("worker2", HOUR), ""),
+        ("kured, for hours", |c| c.lock("worker2", DAY), "warning lock-stuck: maint lock release --holder worker2 --yes"),
+        ("kured, for days", |c| c.lock("worker2", DAY + 1), "broken lock-stuck: maint lock release --holder worker2 --yes"),
+        ("a user", |c| c.lock("manual", 5), "warning lock-stuck: maint lock release --holder manual --yes"),
+        ("a name with a command", |c| c.lock("a;b", 5), "broken lock-stuck: maint lock release --holder 'a;b'"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn the_service_needs_a_leader_and_working_replicas() {
+    const NO_LEADER: &str = "broken no-leader: kubectl -n maint get pods";
+    check(&[
+        ("no Lease", |c| c.lease = None, NO_LEADER),
+        ("renewed in time", |c| c.lease = Some(lease("a", 30)), ""),
+        ("expired", |c| c.lease = Some(lease("a", 31)), NO_LEADER),
+        ("a hand-over", |c| c.lease = Some(lease("", 2)), "warning no-leader: kubectl -n maint get pods"),
+        ("released and not taken", |c| c.lease = Some(lease("", 31)), NO_LEADER),
+        ("crash loop", |c| c.replica("False", 2, "CrashLoopBackOff", 5), "broken replica-unhealthy: kubectl -n maint logs --previous maint-0"),
+        ("between two crashes", |c| c.replica("True", 3, "", 60), "warning replica-unhealthy: kubectl -n maint logs --previous maint-0"),
+        ("one restart", |c| c.replica("True", 1, "", 60), ""),
+        ("old restarts", |c| c.replica("True", 9, "", HOUR), ""),
+        ("no image", |c| c.replica("False", 0, "ImagePullBackOff", DAY), "broken replica-unhealthy: kubectl -n maint describe pod maint-0"),
+        ("not Ready", |c| c.replica("False", 0, "", DAY), "warning replica-unhealthy: kubectl -n maint describe pod maint-0"),
+        ("evicted by a run", |c| { c.replica("False", 0, "", DAY); c.runs(&[("Draining", 5)]); }, ""),
+        ("halted", |c| c.halt(&json!({"by": "a", "reason": "r", "since": ago(5)}).to_string()), "warning halted: maint unhalt"),
+        ("a broken path", |c| c.check("blocked"), "broken check-failed: maint report sweep-1"),
+        ("a recovered path", |c| c.check("clear"), ""),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn nodes_outside_a_run_are_available() {
+    check(&[
+        ("left cordoned", |c| c.cordon("maint"), "broken node-unavailable: kubectl uncordon worker2"),
+        ("cordoned by a run", |c| { c.cordon("maint"); c.runs(&[("Draining", 5)]); }, ""),
+        ("cordoned by a user", |c| c.cordon("kubectl"), "warning node-unavailable: kubectl uncordon worker2"),
+        ("on hold", |c| { c.cordon("maint"); c.nodes[1]["metadata"]["annotations"] = json!({"maint.dev/hold": "yes"}); }, "warning node-unavailable: maint release worker2 && kubectl uncordon worker2"),
+        ("down", |c| c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"), "warning node-unavailable: maint explain NodeNotReady"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_undelivered_notification_counts_for_a_day() {
+    const LOST: &str = "broken not-delivered: maint notify test";
+    const FAILING: &str = "warning not-delivered: maint notify test";
+    check(&[
+        ("critical", |c| c.notified("critical", HOUR, &[]), LOST),
+        ("just queued", |c| c.notified("critical", 5, &[]), ""),
+        ("last tried over a day ago", |c| c.notified("critical", DAY + 1, &[]), ""),
+        ("and its run goes on", |c| { c.notified("critical", DAY + 1, &[]); c.records[0]["status"]["phase"] = json!("Settling"); }, LOST),
+        ("another receiver has it", |c| c.notified("critical", HOUR, &["pager"]), FAILING),
+        ("not critical", |c| c.notified("info", HOUR, &[]), FAILING),
+        ("the receiver works again", |c| { c.notified("info", HOUR, &[]); c.notified("info", 5, &["ops"]); }, ""),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn what_cannot_be_read_is_never_healthy() {
+    const UNKNOWN: &str = "unknown unreadable: maint explain ObservationFailed";
+    check(&[
+        ("nodes", |c| { c.lock("worker1", 5); c.edit = |facts| facts.nodes = failed(FailureKind::Timeout); }, UNKNOWN),
+        ("runs", |c| { c.cordon("maint"); c.edit = |facts| facts.maintenances = failed(FailureKind::Timeout); }, UNKNOWN),
+        ("reports", |c| c.edit = |facts| facts.maintenance_reports = Observation::NotAsked, UNKNOWN),
+        ("the lock", |c| c.edit = |facts| facts.daemon_sets = failed(FailureKind::Forbidden), UNKNOWN),
+        ("the halt", |c| c.halt("yes"), UNKNOWN),
+        ("a node", |c| c.nodes[0]["status"] = json!(7), UNKNOWN),
+        ("replicas", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Server), UNKNOWN),
+        ("replicas, with an older role", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Forbidden), "warning replica-unhealthy: kubectl -n maint auth can-i list pods"),
+        ("worse comes first", |c| { c.halt("yes"); c.lease = None; }, "broken no-leader: kubectl -n maint get pods; unknown unreadable: maint explain ObservationFailed"),
+    ]);
+}

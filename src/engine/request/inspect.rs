@@ -1,0 +1,111 @@
+//! Reads what `maint doctor` needs besides facts: the Kubernetes version, maint's CRDs, and access reviews.
+
+use std::collections::BTreeSet;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use http::Method;
+use maint_core::api::{crds, names};
+use maint_core::doctor::Access;
+use maint_core::facts::{FailureKind, Observation};
+use maint_core::rbac::Account;
+use serde_json::{Value, json};
+
+use super::Requests;
+use crate::execute::{BodyFormat, Calls, WriteError};
+
+const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const REVIEWS: &str = "/apis/authorization.k8s.io/v1";
+/// The most access reviews in flight.
+const PARALLEL_REVIEWS: usize = 8;
+
+impl<C: Calls> Requests<C> {
+    /// The API server's version, such as `v1.33.4+k3s1`.
+    pub async fn kubernetes_version(&self) -> Observation<String> {
+        let version = self.calls.read("/version").await;
+        self.observation(version.map(|version| version["gitVersion"].as_str().unwrap_or_default().to_owned()))
+    }
+
+    /// The installed definitions of maint's resources.
+    pub async fn installed_crds(&self) -> Observation<Vec<Value>> {
+        let mut installed = Vec::new();
+        for crd in crds().unwrap_or_default() {
+            let name = crd["metadata"]["name"].as_str().unwrap_or_default();
+            match self.calls.read(&format!("{DEFINITIONS}/{name}")).await {
+                Ok(found) => installed.push(Value::clone(&found)),
+                Err(error) => return self.observation(Err(error)),
+            }
+        }
+        self.observation(Ok(installed))
+    }
+
+    /// The requests that the user may not make.
+    pub async fn denied_to_user(&self, needed: BTreeSet<Access>) -> Observation<Vec<Access>> {
+        self.observation(self.denied(needed, None).await)
+    }
+
+    /// The requests that the service accounts may not make. Absent if no pod of the service names its account.
+    pub async fn denied_to_service(&self, mut needed: BTreeSet<Access>) -> Observation<Vec<Access>> {
+        let pod = match self.service_pod().await {
+            Ok(pod) => pod,
+            Err(error) => return self.observation(Err(error)),
+        };
+        let Some(account) = pod["spec"]["serviceAccountName"].as_str() else {
+            return Observation::Absent { at: self.clock.now() };
+        };
+        let service = format!("system:serviceaccount:{}:{account}", self.namespace);
+        match self.denied(needed.clone(), Some(&service)).await {
+            // The caller is the service, which may review only its own access.
+            Err(WriteError::Forbidden(why)) if why.contains(&format!("\"{service}\"")) => {
+                needed.retain(|access| access.account == Some(Account::Service));
+                self.denied_to_user(needed).await
+            }
+            result => self.observation(result),
+        }
+    }
+
+    /// Reviews the access of the service with this user name, or else that of the caller.
+    async fn denied(&self, needed: BTreeSet<Access>, service: Option<&str>) -> Result<Vec<Access>, WriteError> {
+        let reviews = stream::iter(needed).map(|access| async move {
+            let is_allowed = self.is_allowed(&access, service).await?;
+            Ok::<_, WriteError>((!is_allowed).then_some(access))
+        });
+        let results: Vec<Option<Access>> = reviews.buffered(PARALLEL_REVIEWS).try_collect().await?;
+        Ok(results.into_iter().flatten().collect())
+    }
+
+    async fn is_allowed(&self, access: &Access, service: Option<&str>) -> Result<bool, WriteError> {
+        let (resource, subresource) = access.resource.split_once('/').unwrap_or((access.resource, ""));
+        let mut spec = json!({"resourceAttributes": {
+            "verb": access.verb, "group": access.group, "resource": resource, "subresource": subresource,
+            "namespace": access.namespace, "name": access.name,
+        }});
+        let mut kind = "selfsubjectaccessreviews";
+        if let Some(service) = service {
+            let namespace = &self.namespace;
+            let probe = format!("system:serviceaccount:{namespace}:{}", names::PROBE_ACCOUNT);
+            spec["user"] = json!(if access.account == Some(Account::Probe) { probe.as_str() } else { service });
+            spec["groups"] = json!([
+                "system:authenticated",
+                "system:serviceaccounts",
+                format!("system:serviceaccounts:{namespace}")
+            ]);
+            kind = "subjectaccessreviews";
+        }
+        let review =
+            self.call(Method::POST, &format!("{REVIEWS}/{kind}"), BodyFormat::Json, json!({"spec": spec})).await?;
+        Ok(review["status"]["allowed"] == true)
+    }
+
+    fn observation<T>(&self, result: Result<T, WriteError>) -> Observation<T> {
+        let at = self.clock.now();
+        match result {
+            Ok(value) => Observation::Known { value, at },
+            Err(WriteError::NotFound(_)) => Observation::Absent { at },
+            Err(error) => {
+                let is_forbidden = matches!(error, WriteError::Forbidden(_));
+                let kind = if is_forbidden { FailureKind::Forbidden } else { FailureKind::Server };
+                Observation::Failed { kind, detail: error.for_read().to_string(), at }
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Tests that `status`, `doctor` and `report` agree on the health of a cluster, and the doctor's API requests.
+
+use maint_core::api::crds;
+use serde_json::{Value, json};
+
+use crate::api::{Api, MAINTENANCES, PODS, REPORTS};
+
+const REVIEWS: &str = "POST /apis/authorization.k8s.io/v1/subjectaccessreviews";
+const OWN_REVIEWS: &str = "POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+
+fn allowed(allowed: bool) -> Value {
+    json!({"status": {"allowed": allowed}})
+}
+
+/// An installation with one replica, after a quiet night.
+fn installed(ready: &str, state: &Value) -> Api {
+    let replica = json!({
+        "metadata": {"name": "maint-0", "namespace": "maint"}, "spec": {"serviceAccountName": "maint"},
+        "status": {
+            "phase": "Running", "conditions": [{"type": "Ready", "status": ready}],
+            "containerStatuses": [{"restartCount": 0, "state": state}],
+        },
+    });
+    let report = json!({
+        "apiVersion": "maint.dev/v1alpha1", "kind": "MaintenanceReport",
+        "metadata": {"name": "window-night-2026-11-30", "creationTimestamp": "2026-11-30T04:30:00Z"},
+        "spec": {"kind": "window", "window": {"opening": "night-2026-11-30", "startsAt": "", "endsAt": ""}},
+        "status": {"verdict": "quiet"},
+    });
+    let api = Api::new().with_leader().list(PODS, vec![replica]).list(REPORTS, vec![report]);
+    let api = api.list("/api/v1/pods", vec![]).with_response(REVIEWS, 201, allowed(true));
+    crds().expect("schemas").into_iter().fold(api, |api, crd| {
+        let name = crd["metadata"]["name"].as_str().expect("a name");
+        api.with_response(
+            &format!("GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}"),
+            200,
+            crd.clone(),
+        )
+    })
+}
+
+fn healthy() -> Api {
+    installed("True", &json!({}))
+}
+
+#[test]
+fn status_doctor_and_report_agree() {
+    let failed = json!({
+        "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "worker1-a"},
+        "spec": {"nodeName": "worker1", "scope": "reboot", "action": "kured", "trigger": "manual"},
+        "status": {"phase": "Failed", "outcome": "DrainDeadline", "stepStartedAt": "2999-01-01T00:00:00Z"},
+    });
+    let crashing = installed("False", &json!({"waiting": {"reason": "CrashLoopBackOff"}}));
+    let rows = [
+        (healthy(), [0, 0, 0], ""),
+        (healthy().list(MAINTENANCES, vec![failed]), [5, 3, 5], "maint reboot worker1"),
+        (crashing, [3, 3, 3], "kubectl -n maint logs --previous maint-0"),
+    ];
+    for (api, codes, command) in rows {
+        for (subcommand, code) in ["status", "doctor", "report"].into_iter().zip(codes) {
+            let run = api.maint(&[subcommand]);
+            assert!(run.code == code && run.stdout.contains(command), "{run}");
+            assert!(code == 0 || !run.stdout.starts_with('√'), "{run}");
+        }
+        let document: Value = serde_json::from_str(&api.maint(&["status", "-o", "json"]).stdout).expect("JSON");
+        assert_eq!(document["health"]["problems"][0]["next"]["command"].as_str().unwrap_or_default(), command);
+        assert_eq!(api.maint(&["report", "night-2026-11-30"]).code, 0, "a named report stands alone");
+    }
+}
+
+#[test]
+fn the_lack_of_a_sweep_report_is_no_error() {
+    let run = healthy().maint(&["report", "sweep"]);
+    assert!(run.code == 0 && run.stdout.starts_with("the service has reported no broken path"), "{run}");
+}
+
+#[test]
+fn the_doctor_reviews_the_access_of_the_service() {
+    let api = healthy();
+    let run = api.maint(&["doctor"]);
+    for part in ["the service has its permissions", "the CRDs have every field", "Kubernetes v1.33.0"] {
+        assert!(run.stdout.contains(part), "{run}");
+    }
+    let user_for = |subresource: &str| {
+        let mut reviews = api.writes().into_iter().map(|(_, review)| review["spec"].clone());
+        reviews.find(|spec| spec["resourceAttributes"]["subresource"] == subresource).expect("a review")["user"].clone()
+    };
+    assert_eq!(user_for("eviction"), "system:serviceaccount:maint:maint");
+    assert_eq!(user_for("proxy"), "system:serviceaccount:maint:maint-probe");
+
+    let refused = |user: &str| healthy().refuse(REVIEWS, 403, &format!("User \"{user}\" cannot create resource"));
+    let rows = [
+        (healthy().with_response(REVIEWS, 201, allowed(false)), "the service may not "),
+        (refused("anna"), "RBAC was not checked"),
+        (
+            refused("system:serviceaccount:maint:maint").with_response(OWN_REVIEWS, 201, allowed(true)),
+            "has its permissions",
+        ),
+    ];
+    for (api, part) in rows {
+        let run = api.maint(&["doctor"]);
+        assert!(run.stdout.contains(part), "{run}");
+    }
+}
+
+#[test]
+fn the_doctor_checks_an_empty_cluster_before_the_installation() {
+    let empty = |may: bool| {
+        let without =
+            |api: Api, path: &str| api.with_response(&format!("GET {path}"), 404, json!("404 page not found"));
+        [MAINTENANCES, REPORTS].into_iter().fold(Api::new(), without).with_response(OWN_REVIEWS, 201, allowed(may))
+    };
+    let rows: [(bool, &[&str], i32, &str); 3] = [
+        (true, &["doctor", "--pre"], 0, "READY"),
+        (false, &["doctor", "--pre"], 3, "you may not create "),
+        (true, &["doctor"], 3, "maint is not installed"),
+    ];
+    for (may, arguments, code, part) in rows {
+        let run = empty(may).maint(arguments);
+        assert!(run.code == code && run.stdout.contains(part), "{run}");
+    }
+}

@@ -1,0 +1,102 @@
+//! Executes the maint commands and the TOML of the runbooks and the guide.
+
+use std::collections::BTreeMap;
+
+use crate::support::{DUMP, folder, maint};
+use crate::tidy::{assert_none, files, read_text, relative_path};
+
+/// Subcommands that run until they are stopped, or that have their own cluster. They are only parsed.
+const NOT_EXECUTED: [&str; 4] = ["serve", "demo", "sim", "canary"];
+
+/// The name and text of each page for users.
+fn pages() -> Vec<(String, String)> {
+    let all = files("runbooks", ".md").into_iter().map(|path| (relative_path(&path), read_text(&path)));
+    all.filter(|(name, _)| !["/decisions/", "/development/"].iter().any(|part| name.contains(part))).collect()
+}
+
+/// The commands in code blocks and in code spans. A span with only a subcommand is a name, not a command.
+fn commands(page: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for (index, part) in page.split("```").enumerate() {
+        if index % 2 == 1 && part.starts_with("sh\n") {
+            found.extend(part.lines().map(|line| line.trim().to_owned()));
+        } else if index % 2 == 0 {
+            let spans = part.split('`').skip(1).step_by(2).map(|span| span.split_whitespace().collect::<Vec<_>>());
+            found.extend(spans.filter(|words| words.len() > 2).map(|words| words.join(" ")));
+        }
+    }
+    found.retain(|line| line.starts_with("maint "));
+    found
+}
+
+/// The arguments of a command for the demo cluster. Commands that would wait return at once.
+fn arguments(line: &str, run: &str, config: &str) -> Vec<String> {
+    let words = shlex::split(line).unwrap_or_else(|| panic!("unbalanced quotes: {line}"));
+    let words = words.iter().skip(1).map(String::as_str).take_while(|word| !["|", ">", "&&", "--"].contains(word));
+    let node = if line.contains("--from") { "worker2" } else { "n2" };
+    let mut arguments: Vec<String> = Vec::new();
+    for word in words.filter(|word| !["--watch", "-w"].contains(word)) {
+        let value = match (arguments.last().map(String::as_str), word) {
+            (Some("--sweeps"), _) => "1",
+            (Some("--nodes" | "--holder"), _) | (_, "NODE" | "worker1" | "worker2") => node,
+            (Some("--from"), _) => DUMP,
+            (Some("--context"), _) => "maint-demo",
+            (_, "NAME") if arguments[0] == "explain" => "Held",
+            (_, "NAME") => run,
+            (_, "FILE" | "maint.toml") => config,
+            (_, "GATE" | "ID") => "window",
+            (_, "GATE=WHY") => "window=WHY",
+            (_, "REASON") => "NodeNotReady",
+            (_, "SHELL") => "bash",
+            _ => word,
+        };
+        arguments.push(value.to_owned());
+    }
+    let extra: &[&str] = match arguments[0].as_str() {
+        "reboot" | "run" if !line.contains("--dry-run") => &["--dry-run"],
+        "post-check" if !line.contains("--timeout") && !line.contains("--from") => &["--timeout", "0s"],
+        _ => &[],
+    };
+    let program: &[&str] = if arguments[0] == "run" { &["--", "/bin/sh"] } else { &[] };
+    arguments.extend(extra.iter().chain(program).map(|word| (*word).to_owned()));
+    arguments
+}
+
+/// Runs every command against the served demo. A command may report a state, but must not fail or be misused.
+pub fn assert_commands_run(kubeconfig: &str, config: &str) {
+    let in_demo =
+        |arguments: &[String]| maint(&[&["--kubeconfig".to_owned(), kubeconfig.to_owned()], arguments].concat());
+    let history = in_demo(&["history", "-o", "json"].map(str::to_owned)).stdout;
+    let run = regex::Regex::new(r#""(n1-[^"]+)""#).expect("a pattern").captures(&history).expect("a run")[1].to_owned();
+    let mut distinct: BTreeMap<Vec<String>, String> = BTreeMap::new();
+    for (name, text) in pages() {
+        for line in commands(&text) {
+            distinct.entry(arguments(&line, &run, config)).or_insert_with(|| format!("{name}: {line}"));
+        }
+    }
+    distinct.retain(|arguments, _| !NOT_EXECUTED.contains(&arguments[0].as_str()));
+    assert!(distinct.len() > 60, "found only {} commands", distinct.len());
+    let failed = distinct.iter().filter_map(|(arguments, place)| {
+        let run = in_demo(arguments);
+        matches!(run.code, 1 | 2).then(|| format!("{place}\n{run}"))
+    });
+    assert_none("commands that fail", &failed.collect::<Vec<_>>());
+    println!("figure runbooks.commands {} commands", distinct.len());
+}
+
+#[test]
+fn every_toml_block_is_a_configuration_that_the_gates_can_use() {
+    let mut blocks: BTreeMap<String, String> = BTreeMap::new();
+    for (name, text) in pages() {
+        let toml = text.split("```").skip(1).step_by(2).filter_map(|block| block.strip_prefix("toml\n"));
+        blocks.extend(toml.map(|block| (block.to_owned(), name.clone())));
+    }
+    assert!(blocks.len() > 15, "found only {} blocks", blocks.len());
+    let failed = blocks.iter().filter_map(|(block, name)| {
+        let (_folder, path) = folder(&[("maint.toml", block)]);
+        // With a dump, no gate sends a request.
+        let run = maint(&["check", "worker2", "--from", DUMP, "--config", &format!("{path}/maint.toml")]);
+        (![0, 3, 4].contains(&run.code)).then(|| format!("{name}\n{run}"))
+    });
+    assert_none("TOML that fails", &failed.collect::<Vec<_>>());
+}
