@@ -5,6 +5,7 @@ mod action;
 mod claim;
 mod cluster;
 mod commands;
+mod confirmation;
 mod connection;
 mod dump;
 mod exit;
@@ -184,11 +185,13 @@ enum Command {
     History(history::History),
     /// Show the report of a window, or of the service's post-check or sweep
     Report(report::Report),
-    /// Show whether a maintenance window is open, and when the next one opens (needs no cluster)
+    /// Show whether a maintenance window is open, and when the next one opens
     Windows(windows::Windows),
     /// Pause all maintenance
+    #[command(alias = "pause")]
     Halt(halt::Halt),
     /// Resume maintenance after a halt
+    #[command(alias = "unpause")]
     Unhalt(cluster::Requester),
     /// Exclude a node from maintenance
     Hold(hold::Hold),
@@ -267,7 +270,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Hold(hold) => hold.run(&cli.common).await,
         Command::Release(release) => release.run(&cli.common).await,
         Command::Crds => crds::run(&cli.common),
-        Command::Explain(explain) => explain.run(&cli.common),
+        Command::Explain(explain) => explain.run(&cli.common).await,
         Command::Config(config) => config.run(&cli.common).await,
         Command::Demo(demo) => demo.run(&cli.common).await,
         Command::Sim(sim) => sim.run(&cli.common).await,

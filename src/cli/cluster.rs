@@ -1,6 +1,7 @@
 //! Shared by the subcommands that work with a cluster: the connection, Maintenance lookups, the user's name and error
 //! messages.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ use maint_engine::probe::ProbeServers;
 use maint_engine::request::Requests;
 use maint_engine::runtime::{Clock, Rng};
 
+use super::live::observe_when_ready;
 use super::{Common, Exit, Failure, terminal};
 
 /// The timeout for reading the leader's Lease.
@@ -191,6 +193,16 @@ impl Session {
             .await
     }
 
+    /// Reads the sources for a preview of a node. If `waits`, also waits for a probe that is not ready yet.
+    pub async fn facts_about(&self, node: &str, sources: BTreeSet<SourceId>, waits: bool) -> Facts {
+        let wanted = Wanted { sources, target: Some(node.to_owned()), all_paths: false };
+        if waits {
+            observe_when_ready(&self.observer, &self.clock, &wanted).await
+        } else {
+            Box::pin(self.observer.observe(&wanted)).await
+        }
+    }
+
     /// Reads one node.
     /// Fails if the node does not exist (a usage error that suggests the nearest name), is malformed, or cannot be
     /// read.
@@ -290,7 +302,8 @@ impl Session {
         Ok(records)
     }
 
-    /// Reads a Maintenance by name.
+    /// Reads a Maintenance by its name or its node's. A node stands for its run in flight, otherwise for its pending
+    /// request, otherwise for its latest run.
     /// Fails if it does not exist (a usage error that suggests the nearest name) or cannot be read.
     pub async fn record(&self, name: &str) -> anyhow::Result<Maintenance> {
         if let Some(record) = self.records.get(name).await.map_err(|error| explain(error, Permission::READ))? {
@@ -298,16 +311,18 @@ impl Session {
         }
         // A missing CRD also returns 404. Listing distinguishes the two cases.
         let mut records = self.list(true).await?;
-        let of_node: Vec<String> = records
-            .iter()
-            .filter(|record| record.spec.node_name == name && !record.phase().is_terminal())
-            .map(name_of)
-            .collect();
-        if !of_node.is_empty() {
-            let text = format!("`{name}` is a node; use the name of its run: {}", of_node.join(", "));
-            return Err(Failure::usage(text).into());
-        }
         records.sort_by_key(|record| std::cmp::Reverse(record.metadata.creation_timestamp.as_ref().map(|at| at.0)));
+        let of_node = records.iter().filter(|record| record.spec.node_name == name);
+        let precedence = |record: &&Maintenance| {
+            let phase = record.phase();
+            (!phase.is_in_flight(), phase.is_terminal(), record.spec.superseded_by.is_some())
+        };
+        if let Some(record) = of_node.min_by_key(precedence) {
+            return Ok(record.clone());
+        }
+        if self.node(name).await.is_ok() {
+            return Err(Failure::usage(format!("node {name} has no runs\n  hint: maint history")).into());
+        }
         let mut unknown = UnknownName::new("run", name, records.iter().map(name_of).collect());
         unknown.known.truncate(MAX_NAMES_IN_ERROR);
         if unknown.known.is_empty() {

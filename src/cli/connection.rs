@@ -93,7 +93,7 @@ impl Connection {
             .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
 
         let servers = cache::distinct(addresses(&installation, &ips).into_iter().chain(earlier));
-        if let Some(cache) = &cache {
+        if let Some(cache) = cache.filter(|_| options.server.is_none()) {
             let found = installation.published.is_some().then(|| installation.settings.namespace.clone());
             let namespace = found.or_else(|| remembered.namespace.clone());
             cache.write(&remembered, Remembered { servers: servers.clone(), namespace, ..Remembered::default() });

@@ -31,16 +31,16 @@ enum Subject {
 
 impl Explain {
     /// Runs the subcommand.
-    pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
+    pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (text, document) = match &self.name {
             None => {
-                let settings = common.settings()?;
+                let settings = common.installation_if_reachable().await?.settings;
                 let own = settings.custom.iter().map(|gate| custom::describe(gate, &settings));
                 let gates: Vec<Value> = GATES.iter().map(describe).chain(own).collect();
                 (list() + &custom::list(&settings), json!({"kind": "GateList", "gates": gates}))
             }
             Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) => {
-                custom::explain(name, &common.settings()?)?
+                custom::explain(name, &common.installation_if_reachable().await?.settings)?
             }
             Some(name) => match find(name)? {
                 Subject::Gate(gate) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),

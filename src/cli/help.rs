@@ -41,6 +41,7 @@ const EXAMPLES: &[&str] = &[
     "maint check worker2 --from DUMP -v  check a dump, and list the gates that pass too",
     "maint explain KubeletUnreachable  read the runbook of a reason",
     "maint reboot worker2  drain, reboot and verify a node",
+    "maint reboot worker2 --dry-run  show what that would do",
     "maint reboot worker2 --yes --detach  request the reboot and return at once",
     "maint run worker2 --scope service-restart -- ssh worker2 sudo systemctl restart k3s  restart k3s safely",
     "maint done worker2  report that you have rebooted the node yourself",
@@ -57,8 +58,8 @@ const EXAMPLES: &[&str] = &[
 
 /// Words from other tools, and what they are called here.
 const SYNONYMS: &[(&[&str], &str)] = &[
-    (&["pause", "stop", "suspend", "freeze", "disable"], "`maint halt` pauses all maintenance"),
-    (&["unpause", "continue", "unfreeze", "enable"], "`maint unhalt` ends a halt; `maint resume` continues a Held run"),
+    (&["stop", "suspend", "freeze", "disable"], "`maint halt` pauses all maintenance"),
+    (&["continue", "unfreeze", "enable"], "`maint unhalt` ends a halt; `maint resume` continues a Held run"),
     (
         &["uncordon"],
         "`maint resume NODE` verifies and uncordons the node of a Held run; `maint release NODE` ends a hold",
@@ -216,7 +217,7 @@ mod tests {
     #[test]
     fn suggests_by_meaning_and_then_by_spelling() {
         let rows = [
-            ("pause", "`maint halt`"),
+            ("stop", "`maint halt`"),
             ("uncordon", "`maint resume NODE`"),
             ("stauts", "`maint status`?"),
             ("Reboot", "`maint reboot`?"),

@@ -28,7 +28,7 @@ pub use doctor::{DoctorReport, doctor};
 pub use health::problems;
 pub use history::{History, history};
 pub use lock::{LockReport, lock};
-pub use plan::{PlanHeader, PlanOrderReport, PlanReport, order, plan};
+pub use plan::{PlanHeader, PlanOrderReport, PlanReport, order, plan, summary as plan_summary};
 pub use post_check::{LineReport, PostCheckReport, WaitSummary, post_check, post_check_markdown};
 pub use status::{StatusInput, StatusReport, status};
 pub use style::{Glyphs, Style};

@@ -10,11 +10,16 @@ use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, Strategy,
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
 use maint_core::jiff::SignedDuration;
-use maint_core::text::duration;
+use maint_core::preview::{self, ActionChoice};
+use maint_core::text::{duration, sanitize};
 use maint_engine::execute::WriteError;
 
 use super::cluster::{Permission, Requester, Session, conflict, explain, name_and_phase, name_of};
-use super::{Failure, terminal, time};
+use super::commands::check::unread_sources;
+use super::input::quoted;
+use super::live::ConnectError;
+use super::output::{self, Clock, Origin, PlanHeader, PlanReport, Style};
+use super::{Common, Exit, Failure, Output, terminal, time};
 
 /// The number of random characters at the end of a Maintenance name.
 const SUFFIX_LENGTH: usize = 5;
@@ -39,14 +44,17 @@ pub struct RequestArgs {
     #[arg(long, value_name = "NAME")]
     strategy: Option<Strategy>,
     /// Cancel the run if it has not started within this time, such as 30m [default: run.start_timeout_seconds]
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
+    #[arg(long, visible_alias = "start-timeout", value_name = "DURATION", value_parser = time::parse_duration)]
     wait: Option<SignedDuration>,
     /// Override a gate and record the reason (repeatable)
     #[arg(long = "override", value_name = "GATE=REASON")]
     overrides: Vec<String>,
     /// Skip the confirmation prompt (required without a terminal)
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
+    /// Show the verdict, the drain and the steps like `maint plan`, and request nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     who: Requester,
 }
@@ -72,7 +80,7 @@ impl RequestArgs {
         }
         let overrides =
             self.overrides.iter().map(|text| parse_override(text, &by, settings)).collect::<Result<_, _>>()?;
-        if !self.yes && !can_prompt() {
+        if !self.yes && !self.dry_run && !can_prompt() {
             return Err(Failure::usage("cannot ask for confirmation without a terminal; use --yes to confirm"));
         }
         let timeout = self.wait.map_or(settings.run.start_timeout_seconds, |wait| wait.as_secs());
@@ -107,15 +115,44 @@ impl RequestArgs {
         Ok((node, active))
     }
 
-    /// Asks the user to confirm, and lists the pending Maintenances that the request replaces.
+    /// Shows what the run would do and asks the user to confirm. With `--dry-run`, returns the exit code instead.
     /// Fails if the user declines.
-    pub fn confirm_request(
+    pub async fn confirm_request(
         &self,
-        spec: &MaintenanceSpec,
-        scope: &Scope,
+        session: &Session,
+        common: &Common,
+        (spec, scope, action): (&MaintenanceSpec, &Scope, ActionChoice),
         pending: &[Maintenance],
-    ) -> anyhow::Result<()> {
-        if self.yes { Ok(()) } else { confirm(spec, scope, pending) }
+    ) -> anyhow::Result<Option<Exit>> {
+        if self.yes && !self.dry_run {
+            return Ok(None);
+        }
+        let settings = &session.settings;
+        let facts = session.facts_about(&self.node, preview::sources(settings), self.dry_run).await;
+        let now = session.clock.now();
+        let input = preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
+        let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
+        let head = PlanHeader::new(now, now, None, origin, &unread_sources(&facts));
+        let command = format!(
+            "maint check {} --scope {} --manual{}",
+            quoted(&self.node),
+            quoted(&scope.name),
+            common.arguments()
+        );
+        let preview = preview::request(&input, spec, scope, action);
+        let report = PlanReport::new(head, preview, command, settings.expected_duration_seconds);
+        if self.dry_run {
+            match common.output {
+                Output::Text => terminal::stdout(&output::plan(&report, common.style()))?,
+                Output::Json => terminal::json(&report)?,
+            }
+            return Ok(Some(report.verdict.into()));
+        }
+        let name = settings.cluster_name.as_ref().map(|name| format!("{name}, ")).unwrap_or_default();
+        let cluster = format!("{name}{}", session.source());
+        let summary = output::plan_summary(&report, Style { color: common.colors_stderr(), ..common.style() });
+        confirm(&prompt(&cluster, spec, scope, pending, &summary), &self.node)?;
+        Ok(None)
     }
 
     /// Supersedes the node's pending Maintenances and creates the new one. Carries over kured's last query.
@@ -149,6 +186,25 @@ impl RequestArgs {
         }
         Err(conflict(format!("{NAME_ATTEMPTS} generated names in a row were already taken; try again")))
     }
+}
+
+/// Opens a session and validates the arguments against its settings. If the cluster is not even configured, invalid
+/// arguments are reported first.
+pub async fn open_and_validate<T>(
+    common: &Common,
+    validate: impl Fn(&Settings) -> Result<T, Failure>,
+) -> anyhow::Result<(Session, T)> {
+    let session = match Session::open_for_writes(common).await {
+        Ok(session) => session,
+        Err(error) => {
+            if error.downcast_ref::<ConnectError>().is_some_and(|error| !error.cause.is_transient()) {
+                validate(&common.settings()?)?;
+            }
+            return Err(error);
+        }
+    };
+    let validated = validate(&session.settings)?;
+    Ok((session, validated))
 }
 
 /// For action `kured`, returns kured's last query for the node's current boot from a pending request. If kured is
@@ -216,28 +272,29 @@ fn can_prompt() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Shows the request and asks the user to type the node name.
-fn confirm(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> anyhow::Result<()> {
-    terminal::stderr(&prompt(spec, scope, pending))?;
+/// Shows the prompt and reads the node name.
+fn confirm(prompt: &str, node: &str) -> anyhow::Result<()> {
+    terminal::stderr(prompt)?;
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;
-    if answer.trim() == spec.node_name {
+    if answer.trim() == node {
         return Ok(());
     }
     Err(Failure::usage("the name does not match the node; no run was requested").into())
 }
 
-fn prompt(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> String {
+fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], summary: &str) -> String {
     let strategy = spec.strategy.clone().unwrap_or(scope.strategy.into());
     let reboot_note = if scope.reboots { "its boot ID must change" } else { "no reboot" };
     let mut lines = vec![
+        format!("cluster   {cluster}"),
         format!("node      {}", spec.node_name),
         format!("scope     {} ({reboot_note})", spec.scope),
         format!("strategy  {strategy}"),
         format!("action    {}", spec.action),
     ];
     if let Some(seconds) = spec.start_timeout_seconds {
-        lines.push(format!("timeout   {} to start", duration(seconds)));
+        lines.push(format!("timeout   waits up to {} for the gates", duration(seconds)));
     }
     for gate_override in &spec.overrides {
         lines.push(format!("override  {}: {}", gate_override.gate, gate_override.reason));
@@ -245,8 +302,8 @@ fn prompt(spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> Str
     for record in pending {
         lines.push(format!("replaces  {}", name_and_phase(record)));
     }
-    let list = lines.join("\n  ");
-    format!("Maintenance request:\n  {list}\nType the node name to confirm: ")
+    let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
+    format!("Maintenance request:\n  {list}\n\n{summary}\nType the node name to confirm: ")
 }
 
 #[cfg(test)]
@@ -304,13 +361,17 @@ mod tests {
         let old = Maintenance::new("worker2-old", MaintenanceSpec::default());
         let expected = "\
 Maintenance request:
+  cluster   home
   node      worker2
   scope     reboot (its boot ID must change)
   strategy  drain
   action    pod
-  timeout   10m to start
+  timeout   waits up to 10m for the gates
   replaces  worker2-old (Pending)
+
+worker2 CLEAR
+
 Type the node name to confirm: ";
-        assert_eq!(prompt(&spec, &scope, &[old]), expected);
+        assert_eq!(prompt("home", &spec, &scope, &[old], "worker2 CLEAR\n"), expected);
     }
 }

@@ -1,6 +1,7 @@
 //! Tests subcommands against an in-memory cluster: their writes, the order of the writes, and their exit codes.
 
 mod cluster;
+mod confirmation;
 mod lock;
 mod reboot;
 mod runbooks;
@@ -315,7 +316,12 @@ async fn resume_wait_watches_the_run() {
     assert_eq!((exit, text.as_str()), (Exit::Conflict, "the run is Draining: only a Held run can be resumed"));
     assert!(moving.writes().is_empty());
     let (exit, text) = run(&moving, &["resume", "worker2"]).await;
-    assert_eq!((exit, text.as_str()), (Exit::Usage, "`worker2` is a node; use the name of its run: r"));
+    assert_eq!((exit, text.as_str()), (Exit::Conflict, "the run is Draining: only a Held run can be resumed"));
+    let (exit, text) = run(&moving, &["resume", "worker1"]).await;
+    assert_eq!((exit, text.as_str()), (Exit::Usage, "node worker1 has no runs\n  hint: maint history"));
+    let several = Cluster::new().record("a", "Succeeded").record("b", "Pending").record("c", "Held");
+    assert_eq!(run(&several, &["resume", "worker2", "--as", "anna"]).await.0, Exit::Success);
+    assert_eq!(several.writes(), ["PATCH c resume"], "a node stands for its run in flight");
     let (exit, text) = run(&moving, &["resume", "rr"]).await;
     assert_eq!((exit, text.as_str()), (Exit::Usage, "unknown run `rr`, did you mean `r`? Known: r"));
 }

@@ -3,6 +3,7 @@
 //! The preview reuses the logic of a real run: the start gates, [`DrainPlan`], the windows and the request order. It
 //! evaluates the gates exactly as `maint check` does, so both subcommands agree.
 
+mod action;
 mod clock;
 mod order;
 mod start;
@@ -15,6 +16,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use crate::api::record::MaintenanceSpec;
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView};
@@ -23,6 +25,7 @@ use crate::gates::{self, GateInput, RunContext, evaluate, is_action_pod, sources
 use crate::plan::unattended_action;
 use crate::state::{FindingTimes, fill_since_from_request};
 
+pub use action::{Reboot, Route, Routes};
 pub use clock::TIME_DEPENDENT_GATES;
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use start::{Begin, StartTime};
@@ -136,18 +139,49 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     let records = active_maintenances(input, name);
     // A node should have only one active Maintenance. If it has two, the one in flight takes precedence.
     let waiting = records.iter().find(|record| record.phase == Phase::Pending).copied();
-    let in_flight = records.iter().find(|record| record.in_flight()).map(|record| InFlight::of(record));
     let named = input.scope.or(waiting.map(|record| record.scope.as_str())).filter(|scope| !scope.is_empty());
     let scope = Scope::find(input.settings, named.unwrap_or(Scope::DEFAULT))?;
     // A Maintenance with another scope is a different request.
     let request = waiting.filter(|record| record.scope == scope.name);
-    let (strategy, strategy_reason) = strategy_of(&scope, request);
-    let acts = choose_action(input, &scope, request);
+    let (strategy, strategy_reason) =
+        strategy_of(&scope, request.is_some_and(|record| record.strategy == Some(Strategy::Drain.into())));
+    let acts = choose_action(input, name, &scope, request);
     let trigger = match request {
         Some(record) if record.trigger == Trigger::Manual => Trigger::Manual,
         _ if input.manual => Trigger::Manual,
         _ => Trigger::Unattended,
     };
+    let request = request.map(|record| record.metadata.name.clone());
+    Ok(build(input, name, Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() }))
+}
+
+/// Builds the preview of a manual run that has not been requested yet. It would replace any pending request.
+pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: ActionChoice) -> Preview {
+    let (strategy, strategy_reason) = strategy_of(scope, spec.strategy == Some(Strategy::Drain.into()));
+    let overrides = spec.overrides.iter().map(|one| one.gate.as_str()).collect();
+    let (scope, trigger) = (scope.clone(), Trigger::Manual);
+    build(
+        input,
+        &spec.node_name,
+        Intended { scope, strategy, strategy_reason, acts, trigger, request: None, overrides },
+    )
+}
+
+/// The run that a preview is about.
+struct Intended<'a> {
+    scope: Scope,
+    strategy: Strategy,
+    strategy_reason: String,
+    acts: ActionChoice,
+    trigger: Trigger,
+    request: Option<String>,
+    /// The overridden gates. The caller has checked that they can be overridden.
+    overrides: Vec<&'a str>,
+}
+
+fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
+    let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides } = intended;
+    let in_flight = active_maintenances(input, name).into_iter().find(|record| record.in_flight()).map(InFlight::of);
     let query = GateInput {
         facts: input.facts,
         settings: input.settings,
@@ -159,12 +193,15 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
         run: None,
         now: input.now,
     };
-    let findings = evaluate_gates(input, &query, acts.action);
+    let mut findings = evaluate_gates(input, &query, acts.action);
+    for finding in findings.iter_mut().filter(|one| one.blocks() && overrides.contains(&one.gate.as_str())) {
+        finding.status = Status::Warn;
+    }
     let drain = (strategy == Strategy::Drain).then(|| drain_of(input, name, acts.action));
     let busy = if in_flight.is_some() { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
     let steps = steps::steps(input.settings, &query, acts.action, drain.as_ref());
-    Ok(Preview {
+    Preview {
         node: name.to_owned(),
         verdict: Verdict::of(&findings).max(drains).max(busy),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
@@ -173,13 +210,13 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
         strategy_reason,
         acts,
         trigger,
-        request: request.map(|record| record.metadata.name.clone()),
+        request,
         in_flight,
         findings,
         drain,
         steps,
         scope,
-    })
+    }
 }
 
 /// The node's active Maintenances. The gates report unreadable ones as unknown.
@@ -189,16 +226,15 @@ fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance
     input.facts.maintenances.good().filter(active).collect()
 }
 
-fn strategy_of(scope: &Scope, request: Option<&Maintenance>) -> (Strategy, String) {
+fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
     // The operator may upgrade the scope's strategy to a drain, but never downgrade it.
-    let more = request.is_some_and(|record| record.strategy == Some(Strategy::Drain.into()));
-    if more && scope.strategy != Strategy::Drain {
+    if wants_drain && scope.strategy != Strategy::Drain {
         return (Strategy::Drain, "the request asks for a drain".to_owned());
     }
     (scope.strategy, scope.strategy_reason().to_owned())
 }
 
-fn choose_action(input: &Input<'_>, scope: &Scope, request: Option<&Maintenance>) -> ActionChoice {
+fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&Maintenance>) -> ActionChoice {
     if let Some(record) = request
         && let Ok(action) = record.action.get()
     {
@@ -207,6 +243,16 @@ fn choose_action(input: &Input<'_>, scope: &Scope, request: Option<&Maintenance>
     if !scope.reboots {
         let reason = format!("this scope does not reboot; use maint run NODE --scope {} -- COMMAND", scope.name);
         return ActionChoice { action: Some(Action::External), reason };
+    }
+    let Input { facts, settings, .. } = *input;
+    if input.manual
+        && let Ok(routes) = (Reboot { facts, settings, node, is_queried: false, insists_on_kured: false }).routes()
+    {
+        let obstacles: Vec<String> = routes.obstacles.iter().map(|(action, why)| format!("{action}: {why}")).collect();
+        return match routes.usable.first() {
+            Some(route) => ActionChoice { action: Some(route.action), reason: route.how.to_owned() },
+            None => ActionChoice { action: None, reason: obstacles.join("; ") },
+        };
     }
     match unattended_action(input.facts, input.settings) {
         Ok(Action::Kured) => ActionChoice {

@@ -149,6 +149,7 @@ fn subcommands_work_on_the_served_cluster() {
         let run = run_maint(args);
         assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
     }
+    crate::installation::assert_works_with_only_a_kubeconfig(&kubeconfig);
     watches_until_ctrl_c(&kubeconfig);
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));

@@ -22,6 +22,7 @@ mod drain_limit;
 mod explain;
 mod fixtures;
 mod health;
+mod installation;
 mod live;
 mod plan;
 mod post_check;

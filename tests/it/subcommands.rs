@@ -260,7 +260,8 @@ fn halt_and_hold_write_their_documents() {
     let run = api.maint(&["halt", "--reason", "storm", "--until", "2999-01-01T00:00:00Z"]);
     let expected = "\
 halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reboots are granted
-  worker2-x7k2m (Draining): paused, and the node stays cordoned; `maint cancel` rolls it back after unhalt
+  not confirmed: no leader is running in namespace maint; the halt is stored, and applies once a leader reads it
+  worker2-x7k2m (Draining): not paused yet
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     let writes = api.writes();
@@ -305,16 +306,17 @@ fn operator_commands_depend_on_the_phase() {
     let rows: &[(&str, &[&str], i32, &str)] = &[
         (
             "Held",
-            &["resume", "worker2-x7k2m", "--accept"],
+            &["resume", "worker2", "--accept"],
             0,
             "worker2-x7k2m: accepted; the run continues as if verification had passed",
         ),
         ("Draining", &["resume", "worker2-x7k2m"], 6, "error: the run is Draining: only a Held run can be resumed\n"),
         (
             "Held",
-            &["cancel", "worker2-x7k2m", "--accept"],
+            &["cancel", "worker2", "--accept"],
             0,
-            "worker2-x7k2m: accepted; the node is uncordoned without verification",
+            "worker2-x7k2m: recorded, but not confirmed: no leader is running in namespace maint; once a leader handles \
+             it, the node is uncordoned without verification",
         ),
         (
             "Held",
@@ -395,8 +397,10 @@ fn an_interrupt_stops_only_the_watch() {
             .expect("the binary runs");
         let mut stderr = BufReader::new(child.stderr.take().expect("piped"));
         let mut text = String::new();
-        stderr.read_line(&mut text).expect("a line");
-        assert!(text.starts_with("accepted; "), "{text}");
+        for expected in ["settings: ", "\naccepted; "] {
+            stderr.read_line(&mut text).expect("a line");
+            assert!(text.contains(expected), "{text}");
+        }
         let id = nix::unistd::Pid::from_raw(child.id().try_into().expect("an id"));
         nix::sys::signal::kill(id, nix::sys::signal::Signal::SIGINT).expect("sent");
         let code = child.wait().expect("ended").code();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use maint_core::api::{Finding, Moment, SourceId, Trigger, UnknownName};
+use maint_core::api::{Finding, GateId, Moment, SourceId, Status, Trigger, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Observation};
 use maint_core::gates::{BatchEvaluation, sources_of};
@@ -42,6 +42,13 @@ impl Check {
         match common.output {
             Output::Text => terminal::stdout(&output::check(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
+        }
+        let mut findings = report.nodes.iter().flat_map(|node| &node.findings);
+        if !self.manual
+            && common.output == Output::Text
+            && findings.any(|one| one.id == GateId::Window && one.status == Status::Block)
+        {
+            terminal::stdout("\nWindows restrict only unattended runs. To check for `maint reboot`, add --manual.\n")?;
         }
         Ok(report.verdict.into())
     }

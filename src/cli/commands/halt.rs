@@ -10,6 +10,7 @@ use maint_core::jiff::Timestamp;
 use serde_json::json;
 
 use crate::cli::cluster::{Permission, Requester, Session, explain, is_before_commit, name_and_phase};
+use crate::cli::confirmation::{MAY_STILL_ACT, Unconfirmed, await_leader, may_still_act};
 use crate::cli::time::Until;
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
@@ -56,17 +57,24 @@ impl Halt {
         if let HaltState::Halt(old) = before {
             terminal::stderr(&format!("replaced the halt set by {} at {}: {}\n", old.by, old.since, old.reason))?;
         }
-        // The halt is already in effect. The list only shows the affected runs.
-        let records = session.list(false).await;
+        // The halt is already stored. The list only shows the affected runs.
+        let mut records = session.list(false).await;
+        let confirmation = match &mut records {
+            Ok(records) => Some(confirm(&session, records).await),
+            Err(_) => None,
+        };
+        let runs = records.as_deref().unwrap_or_default();
+        let effects = confirmation.as_ref().map(|result| describe_effects(runs, result, &session.settings.namespace));
         match common.output {
-            Output::Text => terminal::stdout(&describe_halt(&halt, records.as_deref().ok()))?,
+            Output::Text => terminal::stdout(&(describe_halt(&halt) + &effects.unwrap_or_default()))?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "Halt", "halt": halt,
-                "waits": records.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
+                "waits": runs.iter().map(name_and_phase).collect::<Vec<_>>(),
+                "confirmed": confirmation == Some(Ok(())), "message": effects,
             }))?,
         }
         if let Err(error) = records {
-            terminal::stderr(&format!("halted, but cannot list the affected runs: {error}\n"))?;
+            terminal::stderr(&format!("not confirmed: cannot list the affected runs: {error}\n"))?;
         }
         Ok(Exit::Success)
     }
@@ -124,12 +132,39 @@ async fn current_halt(session: &Session) -> HaltState {
     }
 }
 
-/// Describes the halt and its effect on each unfinished run.
-fn describe_halt(halt: &HaltDocument, records: Option<&[Maintenance]>) -> String {
+/// Whether the leader has yet to pause the run.
+fn is_running(record: &Maintenance) -> bool {
+    let phase = record.phase();
+    let paused = record.status.as_ref().is_some_and(|status| status.halted_since.is_some());
+    phase != Phase::Pending && is_before_commit(phase) && !paused
+}
+
+/// Waits until the leader has paused every run that can be paused, and updates those records.
+pub async fn confirm(session: &Session, records: &mut [Maintenance]) -> Result<(), Unconfirmed> {
+    records.sort_by_key(|record| !is_running(record));
+    let (running, _) = records.split_at_mut(records.partition_point(is_running));
+    await_leader(session, running, |record| !is_running(record)).await
+}
+
+fn describe_halt(halt: &HaltDocument) -> String {
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until: Timestamp| format!("until {until}"));
-    let mut text = format!("halted {end}: no runs start, no pods are evicted and no reboots are granted\n");
-    for record in records.into_iter().flatten() {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(record), halt_effect(record.phase()));
+    format!("halted {end}: no runs start, no pods are evicted and no reboots are granted\n")
+}
+
+/// Describes what the leader confirmed, and the effect on each unfinished run.
+pub fn describe_effects(records: &[Maintenance], confirmation: &Result<(), Unconfirmed>, namespace: &str) -> String {
+    let is_paused = |record: &Maintenance| record.status.as_ref().is_some_and(|status| status.halted_since.is_some());
+    let mut text = match confirmation {
+        Ok(()) if records.iter().any(is_paused) => "  confirmed by the leader\n".to_owned(),
+        Ok(()) => format!("  a leader is running in namespace {namespace}, and reads the halt before each step\n"),
+        Err(why) => format!("  not confirmed: {why}; the halt is stored, and applies once a leader reads it\n"),
+    };
+    for record in records {
+        let effect = if is_running(record) { "not paused yet" } else { halt_effect(record.phase()) };
+        let _ = writeln!(text, "  {}: {effect}", name_and_phase(record));
+        if may_still_act(record) {
+            let _ = writeln!(text, "    warning: {MAY_STILL_ACT}");
+        }
     }
     text
 }
@@ -138,13 +173,12 @@ fn describe_halt(halt: &HaltDocument, records: Option<&[Maintenance]>) -> String
 const fn halt_effect(phase: Phase) -> &'static str {
     match phase {
         Phase::Pending => "does not start",
-        phase if is_before_commit(phase) => {
-            "paused, and the node stays cordoned; `maint cancel` rolls it back after unhalt"
-        }
-        Phase::BackingOut => "continues to roll back",
+        phase if is_before_commit(phase) => "paused, and the node is left as it is; `maint cancel` rolls it back",
+        Phase::BackingOut => "its rollback waits for `maint unhalt`, unless it was cancelled",
         Phase::Held => "stays Held and does not resume by itself",
         phase if phase.is_terminal() => "has finished",
-        _ => "already committed; maint only observes, and the node stays cordoned",
+        Phase::Settling => "already uncordoned; maint only observes",
+        _ => "already committed, so the action goes ahead; the uncordon waits for `maint unhalt`",
     }
 }
 
@@ -163,15 +197,17 @@ mod tests {
         let since: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let halt = HaltDocument { by: "anna".into(), reason: "disk".into(), since, until: None };
         let records = [record("a", "Pending"), record("b", "Draining"), record("c", "Returning"), record("d", "Held")];
-        let expected = "\
-halted until `maint unhalt`: no runs start, no pods are evicted and no reboots are granted
+        let expected =
+            "  not confirmed: the leader did not respond within 15s; the halt is stored, and applies once a \
+                        leader reads it
   a (Pending): does not start
-  b (Draining): paused, and the node stays cordoned; `maint cancel` rolls it back after unhalt
-  c (Returning): already committed; maint only observes, and the node stays cordoned
+  b (Draining): not paused yet
+  c (Returning): already committed, so the action goes ahead; the uncordon waits for `maint unhalt`
   d (Held): stays Held and does not resume by itself
 ";
-        assert_eq!(describe_halt(&halt, Some(&records)), expected);
+        assert_eq!(describe_effects(&records, &Err(Unconfirmed::TimedOut), "maint"), expected);
+        assert!(describe_halt(&halt).starts_with("halted until `maint unhalt`: "));
         let until = HaltDocument { until: Some(since), ..halt };
-        assert!(describe_halt(&until, None).starts_with("halted until 2026-11-30T01:00:00Z: "));
+        assert!(describe_halt(&until).starts_with("halted until 2026-11-30T01:00:00Z: "));
     }
 }

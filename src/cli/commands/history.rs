@@ -11,6 +11,9 @@ pub struct History {
     /// Show only the runs of this node, which may have been deleted
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
+    /// The same as --node
+    #[arg(value_name = "NODE", conflicts_with = "node")]
+    name: Option<String>,
     /// Maximum number of runs to show
     #[arg(long, value_name = "COUNT", default_value_t = 20)]
     limit: usize,
@@ -22,7 +25,8 @@ impl History {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let (records, malformed) = session.all().await?;
-        let history = output::History::new(&records, self.node.as_deref(), self.limit, session.now());
+        let history =
+            output::History::new(&records, self.node.as_deref().or(self.name.as_deref()), self.limit, session.now());
         match common.output {
             Output::Text => terminal::stdout(&output::history(&history))?,
             Output::Json => terminal::json(&history)?,

@@ -64,7 +64,7 @@ pub struct Release {
     #[arg(long, value_name = "NAMESPACE/NAME")]
     daemon_set: Option<String>,
     /// Confirm the change (required unless the holder is a deleted node)
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
 }
 

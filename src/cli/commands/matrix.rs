@@ -54,9 +54,16 @@ pub struct Matrix {
     /// Probe only the paths to this node, and from it if it runs an API server
     #[arg(long, value_name = "NODE")]
     node: Option<String>,
+    /// The same as --node
+    #[arg(value_name = "NODE", conflicts_with = "node")]
+    name: Option<String>,
 }
 
 impl Matrix {
+    fn node(&self) -> Option<&str> {
+        self.node.as_deref().or(self.name.as_deref())
+    }
+
     /// Runs the subcommand.
     /// Fails if the cluster is unreachable or the node does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
@@ -88,10 +95,10 @@ struct Sweeper<'a> {
 impl Sweeper<'_> {
     async fn sweep(&self) -> anyhow::Result<Facts> {
         let sources = [SourceId::ApiServers, SourceId::Matrix].into_iter().collect();
-        let target = self.args.node.clone();
+        let target = self.args.node().map(str::to_owned);
         let facts = self.live.facts(&Wanted { sources, target, all_paths: false }).await;
         // Reject an unknown node name instead of reporting a matrix without broken paths.
-        targets(&facts, self.args.node.as_deref())?;
+        targets(&facts, self.args.node())?;
         Ok(facts)
     }
 
@@ -104,7 +111,7 @@ impl Sweeper<'_> {
             earlier,
             nodes: &facts.nodes,
             last_green: last_green.as_ref(),
-            only: self.args.node.as_deref(),
+            only: self.args.node(),
         };
         MatrixReport::new(&sweeps, self.live.source(), self.live.now())
     }

@@ -8,7 +8,8 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit};
+use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit, name_of};
+use crate::cli::confirmation::{MAY_STILL_ACT, await_leader, may_still_act};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::{Common, Exit, Output, terminal};
@@ -16,7 +17,8 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Arguments of `done`.
 #[derive(Debug, Args)]
 pub struct Done {
-    /// Name of the run (its Maintenance object)
+    /// Name of a run, or of a node for its current run
+    #[arg(value_name = "RUN|NODE")]
     name: String,
     /// Report that the action failed
     #[arg(long)]
@@ -28,7 +30,8 @@ pub struct Done {
 /// Arguments of `resume`.
 #[derive(Debug, Args)]
 pub struct Resume {
-    /// Name of the run (its Maintenance object)
+    /// Name of a run, or of a node for its current run
+    #[arg(value_name = "RUN|NODE")]
     name: String,
     /// Continue as if verification had passed; this is recorded
     #[arg(long)]
@@ -43,7 +46,8 @@ pub struct Resume {
 /// Arguments of `cancel`.
 #[derive(Debug, Args)]
 pub struct Cancel {
-    /// Name of the run (its Maintenance object)
+    /// Name of a run, or of a node for its current run
+    #[arg(value_name = "RUN|NODE")]
     name: String,
     /// For a Held run or a failed action: uncordon the node without verification and end the run
     #[arg(long)]
@@ -59,10 +63,11 @@ impl Done {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
         let record = session.record(&self.name).await?;
+        let name = name_of(&record);
         let effect = done_effect(&record).map_err(conflict)?;
         let command = OperatorCommand { failed: self.failed, ..session.command(&by, &record) };
-        send(&session, &self.name, Field::ActionDone, &command).await?;
-        print_result(common, &self.name, Field::ActionDone, &command, effect)?;
+        send(&session, &name, Field::ActionDone, &command).await?;
+        print_result(common, &name, Field::ActionDone, &command, effect, None)?;
         Ok(Exit::Success)
     }
 }
@@ -84,18 +89,19 @@ impl Resume {
     ) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let record = session.record(&self.name).await?;
+        let name = name_of(&record);
         let effect = resume_effect(&record, self.accept).map_err(conflict)?;
         let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };
         if !self.wait {
-            send(session, &self.name, Field::Resume, &command).await?;
-            print_result(common, &self.name, Field::Resume, &command, effect)?;
+            send(session, &name, Field::Resume, &command).await?;
+            print_result(common, &name, Field::Resume, &command, effect, None)?;
             return Ok(Exit::Success);
         }
         let interrupts = interrupts()?;
-        send(session, &self.name, Field::Resume, &command).await?;
+        send(session, &name, Field::Resume, &command).await?;
         terminal::stderr(&format!("{effect}\n"))?;
         let ended = Watcher::for_resumed(session, &record, interrupts).watch(None).await?;
-        conclude(session, common, &self.name, &by, ended).await
+        conclude(session, common, &name, &by, ended).await
     }
 }
 
@@ -106,12 +112,42 @@ impl Cancel {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
         let record = session.record(&self.name).await?;
+        let name = name_of(&record);
         let effect = cancel_effect(&record, self.accept).map_err(conflict)?;
         let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };
-        send(&session, &self.name, Field::Cancel, &command).await?;
-        print_result(common, &self.name, Field::Cancel, &command, effect)?;
+        send(&session, &name, Field::Cancel, &command).await?;
+        let (message, confirmed) = confirm_cancel(&session, record, &command, effect).await;
+        print_result(common, &name, Field::Cancel, &command, &message, Some(confirmed))?;
         Ok(Exit::Success)
     }
+}
+
+/// Waits for the leader to handle a cancel. Returns what it did, or else the `expected` effect, and whether it
+/// responded.
+pub async fn confirm_cancel(
+    session: &Session,
+    record: Maintenance,
+    command: &OperatorCommand,
+    expected: &str,
+) -> (String, bool) {
+    let is_handled = |record: &Maintenance| {
+        let acknowledged = record.status.as_ref().is_some_and(|status| status.heard_cancel.as_ref() == Some(command));
+        acknowledged || record.phase() == Phase::BackingOut || record.phase().is_terminal()
+    };
+    let mut runs = [record];
+    let confirmation = await_leader(session, &mut runs, is_handled).await;
+    let [record] = runs;
+    let mut text = match (&confirmation, record.phase()) {
+        (Err(why), _) => format!("recorded, but not confirmed: {why}; once a leader handles it, {expected}"),
+        (Ok(()), Phase::BackingOut) => "confirmed by the leader: the run is rolling back".to_owned(),
+        (Ok(()), Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
+        (Ok(()), phase) if phase.is_terminal() => format!("the run ended {phase}"),
+        (Ok(()), phase) => format!("too late: the run is already committed ({phase}); the node will still be verified"),
+    };
+    if may_still_act(&record) {
+        text.extend(["\n  warning: ", MAY_STILL_ACT]);
+    }
+    (text, confirmation.is_ok())
 }
 
 async fn send(session: &Session, name: &str, field: Field, command: &OperatorCommand) -> anyhow::Result<()> {
@@ -131,12 +167,13 @@ fn print_result(
     field: Field,
     command: &OperatorCommand,
     effect: &str,
+    confirmed: Option<bool>,
 ) -> anyhow::Result<()> {
     match common.output {
         Output::Text => Ok(terminal::stdout(&format!("{name}: {effect}\n  see: maint show {name}\n"))?),
         Output::Json => terminal::json(&json!({
             "apiVersion": names::OUTPUT_API_VERSION, "kind": "Said", "name": name, "field": field.as_str(), "word": command,
-            "message": effect,
+            "message": effect, "confirmed": confirmed,
         })),
     }
 }
@@ -198,9 +235,7 @@ fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
     let phase = record.phase();
     let only_held = format!("the run is {phase}: --accept applies only to a Held run or a failed action");
     match phase {
-        Phase::Held if accept => {
-            Ok("accepted; the node is uncordoned without verification, and the run ends Cancelled")
-        }
+        Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
         Phase::Held => {
             Err("the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or \
              `maint resume` to verify again"
@@ -211,13 +246,11 @@ fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
         Phase::Uncordoning | Phase::Settling => {
             Err(format!("the run is {phase}: the node is verified, and nothing is left to cancel"))
         }
-        _ if accept && can_abort(record) => {
-            Ok("accepted; the run is aborted and the node is uncordoned, unless it has rebooted")
-        }
+        _ if accept && can_abort(record) => Ok("the run is aborted and the node is uncordoned, unless it has rebooted"),
         _ if accept => Err(only_held),
-        Phase::Pending => Ok("accepted; the run ends Cancelled, and the node was not changed"),
-        phase if is_before_commit(phase) => Ok("accepted; the run rolls back and ends Cancelled"),
-        _ => Ok("recorded, but the run is already committed: the node will still be verified"),
+        Phase::Pending => Ok("the run ends Cancelled, and the node was not changed"),
+        phase if is_before_commit(phase) => Ok("the run rolls back and ends Cancelled"),
+        _ => Ok("nothing changes: the run is already committed, and the node will still be verified"),
     }
 }
 
@@ -307,9 +340,9 @@ mod tests {
         check(
             "committed",
             cancel_effect(&record("Returning"), false),
-            Ok("recorded, but the run is already committed"),
+            Ok("nothing changes: the run is already committed"),
         );
-        check("before commit", cancel_effect(&record("Acting"), false), Ok("accepted; the run rolls back"));
+        check("before commit", cancel_effect(&record("Acting"), false), Ok("the run rolls back"));
         check("not held", resume_effect(&record("Draining"), false), Err("the run is Draining: only a Held run"));
     }
 }

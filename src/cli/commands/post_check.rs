@@ -47,8 +47,11 @@ const DEFAULT_TIMEOUT: &str = "10m";
 #[command(after_help = HELP)]
 pub struct PostCheck {
     /// Nodes to require and check in addition to the control-plane nodes [default: all nodes]
-    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    #[arg(long, alias = "node", value_name = "A,B", value_delimiter = ',')]
     nodes: Vec<String>,
+    /// The same as --nodes
+    #[arg(value_name = "NODE", conflicts_with = "nodes")]
+    names: Vec<String>,
     /// Maximum time to wait, such as 10m; 0s checks once
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = parse_duration_or_zero, conflicts_with = "from")]
     timeout: Duration,
@@ -79,7 +82,7 @@ impl PostCheck {
             let report = PostCheckReport::new(
                 examine(&check_input),
                 gathered.origin,
-                self.nodes.clone(),
+                self.nodes().to_vec(),
                 waited,
                 gathered.now,
                 machine_clock(),
@@ -103,6 +106,10 @@ impl PostCheck {
         watch.run(Wait::new(self.timeout, Duration::ZERO), Interrupts::listen()?).await
     }
 
+    fn nodes(&self) -> &[String] {
+        if self.nodes.is_empty() { &self.names } else { &self.nodes }
+    }
+
     /// How long the cluster must stay healthy.
     fn settle(&self, settings: &Settings) -> Duration {
         let settle = self.settle.unwrap_or(Duration::from_secs(settings.run.settle_for_seconds.max(0).unsigned_abs()));
@@ -117,7 +124,7 @@ impl PostCheck {
         is_dump: bool,
         now: maint_core::jiff::Timestamp,
     ) -> PostCheckInput<'a> {
-        PostCheckInput { facts, settings, nodes: &self.nodes, is_dump, now }
+        PostCheckInput { facts, settings, nodes: self.nodes(), is_dump, now }
     }
 }
 
@@ -256,7 +263,7 @@ impl Watch<'_> {
             clear_seconds: wait.clear_since().map(|since| at.saturating_sub(since).as_secs()),
             settled,
         };
-        Some(PostCheckReport::new(result, origin, self.args.nodes.clone(), waited, now, machine_clock()))
+        Some(PostCheckReport::new(result, origin, self.args.nodes().to_vec(), waited, now, machine_clock()))
     }
 
     fn interrupted(&mut self, wait: &Wait) -> anyhow::Result<Exit> {

@@ -10,7 +10,7 @@ use crate::cli::cluster::{Session, name_of};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::RunDocument;
-use crate::cli::request::RequestArgs;
+use crate::cli::request::{RequestArgs, open_and_validate};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `reboot`.
@@ -18,8 +18,8 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 pub struct Reboot {
     #[command(flatten)]
     ask: RequestArgs,
-    /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: kured if
-    /// it queries maint, otherwise pod if enabled]
+    /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: the
+    /// first of kured and pod that can succeed]
     #[arg(long, value_name = "NAME")]
     action: Option<Action>,
     /// Kind of maintenance; must be a scope that reboots
@@ -36,8 +36,7 @@ impl Reboot {
     /// # Errors
     /// See [`RequestArgs`].
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let session = Session::open_for_writes(common).await?;
-        let (spec, scope) = self.build_spec(&session.settings)?;
+        let (session, (spec, scope)) = open_and_validate(common, |settings| self.build_spec(settings)).await?;
         self.run_in(&session, common, spec, &scope, Interrupts::listen).await
     }
 
@@ -57,9 +56,13 @@ impl Reboot {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         let (node, pending) = self.ask.load_target(session).await?;
-        let action = choose_action(session, self.action, &node, &pending).await?;
-        spec.action = action.into();
-        self.ask.confirm_request(&spec, scope, &pending)?;
+        let action = Box::pin(choose_action(session, self.action, &node, &pending)).await?;
+        spec.action = action.action.map(Into::into).unwrap_or_default();
+        if let Some(exit) =
+            Box::pin(self.ask.confirm_request(session, common, (&spec, scope, action), &pending)).await?
+        {
+            return Ok(exit);
+        }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         let by = spec.requested_by.clone();
@@ -73,7 +76,11 @@ impl Reboot {
             terminal::stderr(&format!("requested; see: maint show {name}; cancel: maint cancel {name}\n"))?;
             return Ok(Exit::Success);
         }
-        terminal::stderr(&format!("requested {name}; watching until it ends (Ctrl-C only stops watching)\n"))?;
+        terminal::stderr(&format!(
+            "requested {name} with action {} in {}; watching until it ends (Ctrl-C only stops watching)\n",
+            spec.action,
+            session.source()
+        ))?;
         let ended = Watcher::for_new(session, &record, interrupts).watch(None).await?;
         conclude(session, common, &name, &by, ended).await
     }

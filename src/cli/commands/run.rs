@@ -9,6 +9,7 @@ use clap::Args;
 use maint_core::api::record::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Action, Time};
 use maint_core::config::{Scope, Settings};
+use maint_core::preview::ActionChoice;
 use maint_engine::controller::Records as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -17,7 +18,7 @@ use crate::cli::claim::{Claim, evaluate_claim};
 use crate::cli::cluster::{Session, name_of};
 use crate::cli::follow::{PollResult, WatchEnd, Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::request::RequestArgs;
+use crate::cli::request::{RequestArgs, open_and_validate};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `run`.
@@ -50,8 +51,7 @@ impl Run {
     /// # Errors
     /// See [`RequestArgs`]. Also fails if the command is not found locally.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let session = Session::open_for_writes(common).await?;
-        let (spec, scope) = self.build_spec(&session.settings)?;
+        let (session, (spec, scope)) = open_and_validate(common, |settings| self.build_spec(settings)).await?;
         self.run_in(&session, common, spec, &scope, Interrupts::listen).await
     }
 
@@ -73,7 +73,13 @@ impl Run {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         let (node, pending) = self.ask.load_target(session).await?;
-        self.ask.confirm_request(&spec, scope, &pending)?;
+        let action =
+            ActionChoice { action: Some(Action::External), reason: "your command runs on this machine".into() };
+        if let Some(exit) =
+            Box::pin(self.ask.confirm_request(session, common, (&spec, scope, action), &pending)).await?
+        {
+            return Ok(exit);
+        }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         // A unique name, so that two processes of the same user cannot confuse their claims.

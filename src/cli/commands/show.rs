@@ -9,7 +9,8 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Arguments of `show`.
 #[derive(Debug, Args)]
 pub struct Show {
-    /// Name of the run (its Maintenance object)
+    /// Name of a run, or of a node for its current or latest run
+    #[arg(value_name = "RUN|NODE")]
     name: String,
 }
 

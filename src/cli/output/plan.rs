@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
 
-pub use text::{order, plan};
+pub use text::{order, plan, summary};
 
 /// Fields shared by [`PlanReport`] and [`PlanOrderReport`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -41,6 +41,9 @@ struct State {
     without_crds: bool,
     kured: Option<Kured>,
     annotated: bool,
+    leading: bool,
+    /// The response to creating a pod.
+    pods: Option<u16>,
 }
 
 /// kured's DaemonSet.
@@ -70,6 +73,18 @@ impl Cluster {
     /// Sets the leader.
     pub fn leader(self, leader: impl FnMut(&mut Value, usize) + Send + 'static) -> Self {
         self.with(|state| state.leader = Some(Box::new(leader)));
+        self
+    }
+
+    /// Sets whether the leader's Lease exists and is renewed.
+    pub fn leading(self, leading: bool) -> Self {
+        self.with(|state| state.leading = leading);
+        self
+    }
+
+    /// Responds to the creation of pods with this status code.
+    pub fn pods(self, code: u16) -> Self {
+        self.with(|state| state.pods = Some(code));
         self
     }
 
@@ -226,6 +241,14 @@ impl State {
             None if path == "/apis/apps/v1/daemonsets" => (200, self.daemon_sets()),
             None if path == "/apis/apps/v1/namespaces/kube-system/daemonsets/kured" => self.on_lock(body),
             None if path == "/api/v1/nodes" => (200, self.nodes()),
+            None if path.ends_with("/leases/maint") && self.leading => (
+                200,
+                json!({"metadata": {"name": "maint"}, "spec": {"holderIdentity": "a", "renewTime": "2026-11-30T01:00:00Z"}}),
+            ),
+            None if path.ends_with("/pods") && self.pods.is_some() => match (method, self.pods) {
+                ("POST", Some(code)) => (code, failure("namespaces \"maint-actions\" not found")),
+                _ => (200, json!({"kind": "PodList", "items": []})),
+            },
             None => (404, failure("nothing here")),
         };
         fault.map_or(response, |fault| (fault.code, failure("it went wrong")))
@@ -284,14 +307,16 @@ impl State {
             if let Some(then) = kured.then.pop() {
                 kured.lock = then;
             }
-            let mut args = vec![format!("--concurrency={}", kured.concurrency)];
+            let mut args =
+                vec![format!("--concurrency={}", kured.concurrency), "--reboot-sentinel=/sentinel/f".to_owned()];
             args.extend(kured.flags.iter().map(|flag| (*flag).to_owned()));
             json!({
                 "metadata": {"name": "kured", "namespace": "kube-system", "annotations": annotations},
                 "spec": {"template": {"spec": {"containers": [{
                     "image": "ghcr.io/kubereboot/kured:1.23.0", "args": args,
+                    "volumeMounts": [{"name": "run", "mountPath": "/sentinel"}],
                     "env": [{"name": "KURED_NODE_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
-                }]}}},
+                }], "volumes": [{"name": "run", "hostPath": {"path": "/var/run"}}]}}},
                 "status": {"desiredNumberScheduled": 2, "numberReady": 2},
             })
         });

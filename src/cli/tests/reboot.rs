@@ -23,12 +23,17 @@ fn healthy() -> Cluster {
 }
 
 #[tokio::test(start_paused = true)]
-async fn prefers_a_gated_kured_over_a_pod() {
+async fn chooses_an_action_that_can_succeed() {
     let both = format!("{IMAGE}{POD}");
     let rows = [
         ("kured is gated", healthy().gated_kured(&[]), None, IMAGE, "kured"),
         ("kured is gated, pod is enabled", healthy().gated_kured(&[]), None, &both, "kured"),
         ("kured is not gated, pod is enabled", healthy().kured_with(&[]), None, &both, "pod"),
+        ("no sentinel pod, pod is enabled", healthy().gated_kured(&[]), None, POD, "pod"),
+        ("a sentinel command", healthy().gated_kured(&["--reboot-sentinel-command=x"]), None, &both, "pod"),
+        ("the sentinel is not on the host", healthy().gated_kured(&["--reboot-sentinel=/f"]), None, &both, "pod"),
+        ("kured's annotation may be stale", healthy().gated_kured(&[]).annotated(), None, POD, "pod"),
+        ("the sentinel pod is admitted", healthy().gated_kured(&[]).pods(201), None, &both, "kured"),
         ("no kured, pod is enabled", healthy(), None, POD, "pod"),
         ("--action pod", healthy().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
         ("--action external", healthy().gated_kured(&[]), Some("external"), IMAGE, "external"),
@@ -67,8 +72,9 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             IMAGE,
             Exit::Usage,
             &[
-                "no action can reboot the node: kured is not installed, and action `pod` is not enabled",
-                "maint run NODE",
+                "no action can reboot worker2\n  kured: kured is not installed",
+                "\n  pod: it is not enabled: set [action.pod] enabled = true",
+                "maint run worker2",
             ],
         ),
         (
@@ -77,7 +83,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             None,
             IMAGE,
             Exit::Usage,
-            &["kured does not query maint before it reboots (see `maint doctor`), and action `pod`", "maint run NODE"],
+            &["kured does not query maint before it reboots (see `maint doctor`)", "maint run worker2"],
         ),
         ("no kured", healthy(), Some("kured"), IMAGE, Exit::Usage, &["kured is not installed: no DaemonSet runs it"]),
         (
@@ -86,15 +92,15 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             Some("kured"),
             "",
             Exit::Usage,
-            &["[kured.sentinel] is not enabled", "actions.enabled", "--action pod"],
+            &["set [kured.sentinel] enabled = true", "actions.enabled", "--action external"],
         ),
         (
-            "no image: no fallback to an enabled pod",
-            healthy().gated_kured(&[]),
+            "the namespace of the pods is not installed",
+            healthy().gated_kured(&[]).pods(404),
             None,
             POD,
             Exit::Usage,
-            &["[kured.sentinel] is not enabled"],
+            &["pod: maint cannot create its pod: ", "maint-actions", "deploy/actions"],
         ),
         (
             "a command",
@@ -102,8 +108,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             Some("kured"),
             IMAGE,
             Exit::Usage,
-            &["kured runs the command `needs-restarting -r` (--reboot-sentinel-command of DaemonSet \
-                 kube-system/kured)"],
+            &["kured runs the command `needs-restarting -r`", "(DaemonSet kube-system/kured)"],
         ),
         (
             "a request that may not be from kured",
@@ -111,7 +116,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             Some("kured"),
             "",
             Exit::Usage,
-            &["[kured.sentinel] is not enabled"],
+            &["kured has not requested a reboot"],
         ),
         (
             "forbidden",
@@ -140,7 +145,8 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             assert!(text.contains(part), "{row}: no `{part}` in {text}");
         }
         assert!(text.contains("\n  hint: "), "{row}: {text}");
-        assert_eq!(cluster.writes(), Vec::<String>::new(), "{row}");
+        // The only other write is the dry run of a pod.
+        assert!(cluster.writes().iter().all(|write| write.ends_with("/pods")), "{row}");
     }
 }
 

@@ -288,7 +288,7 @@ async fn user_roles_allow_only_their_subcommands(cluster: Arc<Cluster>) -> Resul
         (&operator, &["unhalt"], 0, "resumed"),
         (&operator, &["hold", NODE, "--reason", "a case"], 0, NODE),
         (&operator, &["release", NODE], 0, NODE),
-        (&operator, &["cancel", "wish", "--as", "a case"], 0, "accepted"),
+        (&operator, &["cancel", "wish", "--as", "a case"], 0, "not confirmed: no leader"),
     ];
     for (who, arguments, code, expected) in rows {
         let text =

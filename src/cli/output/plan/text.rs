@@ -13,6 +13,8 @@ use super::{PlanHeader, PlanOrderReport, PlanReport};
 
 /// The last line of both reports.
 const NOTHING_CHANGED: &str = "Nothing was changed.";
+/// The maximum number of pods before a confirmation prompt.
+const MAX_PODS_IN_SUMMARY: usize = 12;
 
 /// Renders the plan for one node.
 pub fn plan(report: &PlanReport, style: Style) -> String {
@@ -45,6 +47,32 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     push_not_checked(&mut text, &report.head.not_asked);
     push(&mut text, "");
     push(&mut text, NOTHING_CHANGED);
+    text
+}
+
+/// Renders the verdict and the pods of a plan, for a confirmation prompt.
+pub fn summary(report: &PlanReport, style: Style) -> String {
+    let mut text = String::new();
+    push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(report.status, &sanitize(&report.message))));
+    for finding in &report.gates.stopping {
+        push(&mut text, &format!("  {} {}: {}", style.mark(finding.status), finding.id, sanitize(&finding.message)));
+    }
+    match &report.drain {
+        None => push(&mut text, "no pods are evicted"),
+        Some(Drain::Unknown { unknown }) => push(&mut text, &sanitize(&format!("its pods are unknown: {unknown}"))),
+        Some(Drain::Planned(plan)) => {
+            push(&mut text, &sanitize(&plan.verdict_line()));
+            let never = plan.never.iter().map(|pod| format!("{}/{} {}", pod.namespace, pod.name, pod.why));
+            let evicted = plan.waves.iter().flat_map(|wave| &wave.pods);
+            let pods: Vec<String> = never.chain(evicted.map(|pod| format!("{}/{}", pod.namespace, pod.name))).collect();
+            for pod in pods.iter().take(MAX_PODS_IN_SUMMARY) {
+                indented(&mut text, pod);
+            }
+            if let Some(more @ 1..) = pods.len().checked_sub(MAX_PODS_IN_SUMMARY) {
+                indented(&mut text, &format!("and {more} more; --dry-run lists all"));
+            }
+        }
+    }
     text
 }
 

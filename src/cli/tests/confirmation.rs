@@ -1,0 +1,92 @@
+//! Tests what `maint halt` and `maint cancel` report, depending on how the leader responds.
+
+use maint_core::api::record::Maintenance;
+use maint_core::config::Settings;
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, status};
+use super::steps;
+use crate::cli::commands::{halt, operator};
+
+const AT: &str = "2026-11-30T01:00:00Z";
+
+/// A status with additional fields.
+fn with(phase: &str, fields: &Value) -> Value {
+    let mut status = status(phase, "");
+    status.as_object_mut().expect("an object").extend(fields.as_object().cloned().expect("an object"));
+    status
+}
+
+/// A run through kured whose status changes at each poll.
+fn cluster(statuses: Vec<Value>) -> Cluster {
+    let mut leader = steps(statuses);
+    Cluster::new().record("r", "Draining").leader(move |record, poll| {
+        record["spec"]["action"] = json!("kured");
+        leader(record, poll);
+    })
+}
+
+fn closing(fields: &Value) -> Value {
+    json!({"offeredAt": AT, "haltedSince": AT, "kured": {"closing": fields}})
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancel_reports_what_the_leader_did() {
+    let (open, closed) =
+        (closing(&json!({"epoch": 1, "pod": "p"})), closing(&json!({"epoch": 1, "pod": "p", "takenAt": AT})));
+    let draining = || status("Draining", "");
+    let rows = [
+        (
+            true,
+            vec![draining(), status("Cancelled", "Cancelled")],
+            "confirmed by the leader: the run ended Cancelled",
+            false,
+        ),
+        (
+            true,
+            vec![draining(), with("BackingOut", &closed)],
+            "confirmed by the leader: the run is rolling back",
+            false,
+        ),
+        (true, vec![with("BackingOut", &open)], "confirmed by the leader: the run is rolling back", true),
+        (true, vec![with("Returning", &json!({"heardCancel": {"by": "anna", "at": AT}}))], "too late", false),
+        (true, vec![draining()], "recorded, but not confirmed: the leader did not respond within 15s", false),
+        (
+            false,
+            vec![with("Acting", &open)],
+            "recorded, but not confirmed: no leader is running in namespace maint",
+            true,
+        ),
+    ];
+    for (leading, statuses, expected, may_reboot) in rows {
+        let session = cluster(statuses).leading(leading).session(Settings::default());
+        let record: Maintenance = session.list(false).await.expect("a list").remove(0);
+        let command = session.command("anna", &record);
+        let (text, confirmed) = operator::confirm_cancel(&session, record, &command, "it ends").await;
+        assert!(text.starts_with(expected), "{expected}: {text}");
+        assert_eq!(confirmed, !expected.contains("not confirmed"), "{text}");
+        assert_eq!(text.contains("the reboot may still happen"), may_reboot, "{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn halt_reports_what_the_leader_did() {
+    let (paused, draining) = (with("Draining", &json!({"haltedSince": AT})), status("Draining", ""));
+    let granted = with("Acting", &closing(&json!({"epoch": 1, "pod": "p"})));
+    let rows = [
+        (Cluster::new().leading(true), "a leader is running in namespace maint"),
+        (Cluster::new(), "not confirmed: no leader is running in namespace maint"),
+        (cluster(vec![draining.clone(), paused]).leading(true), "r (Draining): paused"),
+        (cluster(vec![draining]).leading(true), "r (Draining): not paused yet"),
+        (cluster(vec![granted]).leading(true), "the reboot may still happen"),
+        (cluster(vec![status("Returning", "")]).leading(true), "r (Returning): already committed"),
+    ];
+    for (cluster, expected) in rows {
+        let session = cluster.session(Settings::default());
+        let mut records = session.list(false).await.expect("a list");
+        let confirmation = halt::confirm(&session, &mut records).await;
+        let text = halt::describe_effects(&records, &confirmation, "maint");
+        assert!(text.contains(expected), "{expected}: {text}");
+        assert_eq!(confirmation.is_ok(), !expected.contains("not "), "{text}");
+    }
+}

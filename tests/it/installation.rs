@@ -1,0 +1,148 @@
+//! Tests that subcommands find maint's installation, use the leader's settings, and say which settings they use.
+
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
+
+use crate::api::Api;
+use crate::support::{Run, copied_dump, folder, maint, maint_with};
+
+const ALL_CONFIG_MAPS: &str = "/api/v1/configmaps";
+
+/// The state of a leader in this namespace. Without settings, it is that of release 0.1.0.
+fn state(namespace: &str, settings: Option<Value>) -> Value {
+    let mut data = json!({"term": "4"});
+    if let Some(settings) = settings {
+        data["settings"] = json!({"version": "0.7.0", "term": 4, "settings": settings}).to_string().into();
+    }
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "maint-state", "namespace": namespace}, "data": data})
+}
+
+fn night() -> Option<Value> {
+    let window = json!({"name": "night", "days": ["sat"], "start": "01:00", "duration": "4h", "zone": "UTC"});
+    Some(json!({"mode": "auto", "windows": [window]}))
+}
+
+fn document(run: &Run) -> Value {
+    serde_json::from_str(&run.stdout).unwrap_or_else(|error| panic!("{error}: {run}"))
+}
+
+#[test]
+fn says_which_settings_it_uses() {
+    let with = |states: Vec<Value>| Api::new().list(ALL_CONFIG_MAPS, states);
+    let forbidden = || Api::new().refuse(&format!("GET {ALL_CONFIG_MAPS}"), 403, "no");
+    let mut newer = night().expect("settings");
+    newer["telepathy"] = json!(true);
+    let rows = [
+        (with(vec![state("ops", night())]), "cluster", "from the leader (maint 0.7.0 in namespace ops)"),
+        (with(vec![state("ops", Some(newer))]), "cluster", "without telepathy, which maint"),
+        (with(vec![state("ops", None)]), "defaults", "not the cluster's: the leader in namespace ops is too old"),
+        (with(vec![]), "defaults", "no installation of maint was found"),
+        (forbidden(), "defaults", "not the cluster's, which cannot be read"),
+        (forbidden().list("/api/v1/namespaces/maint/configmaps", vec![state("maint", night())]), "cluster", "0.7.0"),
+    ];
+    for (api, origin, part) in rows {
+        let run = api.maint(&["windows"]);
+        assert!(run.code == 0 && run.settings.contains(part), "{part}: {}\n{run}", run.settings);
+        assert_eq!(run.stdout.contains("night"), origin == "cluster", "{run}");
+        let run = api.maint(&["history", "-o", "json"]);
+        assert_eq!((&document(&run)["settingsSource"]["origin"], &*run.settings), (&json!(origin), ""), "{run}");
+    }
+    let run = maint(&["windows"]);
+    assert!(run.code == 0 && run.settings.contains("not the cluster's"), "{}", run.settings);
+}
+
+#[test]
+fn writes_go_only_to_the_installation() {
+    let halt = "PATCH /api/v1/namespaces/ops/configmaps/maint-control";
+    let api = Api::new().list(ALL_CONFIG_MAPS, vec![state("ops", night())]).with_response(halt, 200, json!({}));
+    let writes: [&[&str]; 6] = [
+        &["halt"],
+        &["unhalt"],
+        &["hold", "worker1", "--reason", "r"],
+        &["unhold", "worker2"],
+        &["cancel", "r"],
+        &["reboot", "worker1", "-y"],
+    ];
+    for arguments in writes {
+        let run = api.maint(&[arguments, &["-n", "default"]].concat());
+        assert!(run.code == 2 && run.stderr.contains("installed in namespace ops, not in default"), "{run}");
+    }
+    assert_eq!(api.writes(), []);
+    assert_eq!(api.maint(&["pause"]).code, 0);
+    assert_eq!(api.writes()[0].0, halt);
+
+    let two = Api::new().list(ALL_CONFIG_MAPS, vec![state("a", night()), state("b", night())]);
+    let run = two.maint(&["halt"]);
+    assert!(run.code == 2 && run.stderr.contains("several namespaces: a, b") && two.writes().is_empty(), "{run}");
+    assert!(two.maint(&["history", "-n", "b"]).settings.contains("in namespace b"));
+}
+
+#[test]
+fn urls_of_the_leader_are_not_requested() {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    listener.set_nonblocking(true).expect("non-blocking");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    let settings = json!({
+        "gates": {"alerts": "require"}, "alerts": {"alertmanager": url}, "custom": [{"id": "custom-a", "http": {"url": url}}],
+    });
+    let api = Api::new().list(ALL_CONFIG_MAPS, vec![state("maint", Some(settings))]);
+    let report = document(&api.maint(&["check", "worker1", "-o", "json"]));
+    for gate in ["alerts", "custom-a"] {
+        let findings = report["nodes"][0]["findings"].as_array().expect("findings");
+        let finding = findings.iter().find(|finding| finding["id"] == gate).expect("a finding");
+        assert!(finding["status"] == "unknown" && finding.to_string().contains("only the leader can"), "{finding}");
+    }
+    assert!(listener.accept().is_err(), "a request arrived");
+}
+
+#[test]
+fn a_dump_brings_its_settings() {
+    let (_folder, path) = copied_dump();
+    let mut settings = night().expect("settings");
+    let cel = json!({"api_version": "v1", "kind": "Node", "resource": "nodes", "expression": "false"});
+    settings["custom"] = json!([{"id": "custom-never", "cel": cel}]);
+    std::fs::write(path.join("state.json"), state("ops", Some(settings)).to_string()).expect("written");
+    let run = maint(&["check", "worker2", "--from", &path.display().to_string()]);
+    assert!(run.settings.contains("maint 0.7.0 in namespace ops"), "{}", run.settings);
+    for part in ["window night", "condition not met: `false`", "add --manual"] {
+        assert!(run.code == 3 && run.stdout.contains(part), "{part}: {run}");
+    }
+}
+
+/// Runs subcommands against the served demo without a configuration file, also while the kubeconfig's server is down.
+pub fn assert_works_with_only_a_kubeconfig(kubeconfig: &str) {
+    let text = std::fs::read_to_string(kubeconfig).expect("a kubeconfig");
+    let server = text.split("https://").nth(1).and_then(|rest| rest.lines().next()).expect("its server");
+    let closed = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
+    let (_folder, home) = folder(&[("down", &text.replace(server, &closed))]);
+    let down = format!("{home}/down");
+    let run_with = |kubeconfig: &str, arguments: &[&str]| {
+        maint_with(arguments, &[("LANG", "C.UTF-8"), ("HOME", &home), ("KUBECONFIG", kubeconfig)])
+    };
+    let rows: &[(&[&str], i32, &str)] = &[
+        (&["check", "n2"], 3, "n2 BLOCKED by window (OutsideWindow)"),
+        (&["config", "show"], 0, "mode = \"auto\""),
+        (&["show", "n2"], 0, "n2-"),
+        (&["history", "n2"], 0, "n2-"),
+        (&["matrix", "n2"], 0, "5 of 5"),
+        (&["reboot", "n2", "--dry-run"], 0, "pod: a privileged pod"),
+    ];
+    for (arguments, code, part) in rows {
+        let run = run_with(kubeconfig, arguments);
+        assert!(run.code == *code && run.stdout.contains(part), "{part}: {run}");
+        assert!(run.settings.starts_with("from the leader"), "{}", run.settings);
+    }
+
+    // A server that the cache does not mention may belong to another cluster with the same CA.
+    let run = run_with(&down, &["history"]);
+    assert!(run.code == 1 && run.stderr.contains("--server"), "{run}");
+    assert_eq!(run_with(&down, &["history", "--server", server]).code, 0);
+
+    let mut files = std::fs::read_dir(format!("{home}/.cache/maint")).expect("a cache");
+    let path = files.next().expect("a file").expect("an entry").path();
+    let cached = std::fs::read_to_string(&path).expect("its text");
+    std::fs::write(&path, cached.replace(server, &closed)).expect("written");
+    let run = run_with(&down, &["show", "n2"]);
+    assert!(run.code == 0 && run.stderr.contains("does not respond; using API server 127."), "{run}");
+}
