@@ -1034,6 +1034,42 @@ spec:
                       description: The number of delivery attempts.
                       format: int64
                       type: integer
+                    content:
+                      description: >-
+                        The parts of the notification, for receivers that lay them out. Release 0.1.0
+                        stored only `text`.
+                      nullable: true
+                      properties:
+                        command:
+                          description: The command that helps.
+                          type: string
+                        expiresAt:
+                          description: When an instruction stops being valid. It is not sent after that.
+                          type: string
+                        headline:
+                          default: ""
+                          description: The node and the verdict, such as `worker2 rebooted and verified`.
+                          type: string
+                        lines:
+                          description: The cause or the details, one statement per line.
+                          items:
+                            type: string
+                          type: array
+                        needsAction:
+                          description: Whether the user has to act.
+                          type: boolean
+                        outcome:
+                          description: The outcome of the run, if it has one.
+                          type: string
+                        reason:
+                          description: The reason of the finding that caused the notification.
+                          type: string
+                        resolves:
+                          description: IDs of earlier notifications in this outbox whose problem has ended.
+                          items:
+                            type: string
+                          type: array
+                      type: object
                     createdAt:
                       description: When the notification was queued.
                       type: string
@@ -1431,6 +1467,42 @@ spec:
                       description: The number of delivery attempts.
                       format: int64
                       type: integer
+                    content:
+                      description: >-
+                        The parts of the notification, for receivers that lay them out. Release 0.1.0
+                        stored only `text`.
+                      nullable: true
+                      properties:
+                        command:
+                          description: The command that helps.
+                          type: string
+                        expiresAt:
+                          description: When an instruction stops being valid. It is not sent after that.
+                          type: string
+                        headline:
+                          default: ""
+                          description: The node and the verdict, such as `worker2 rebooted and verified`.
+                          type: string
+                        lines:
+                          description: The cause or the details, one statement per line.
+                          items:
+                            type: string
+                          type: array
+                        needsAction:
+                          description: Whether the user has to act.
+                          type: boolean
+                        outcome:
+                          description: The outcome of the run, if it has one.
+                          type: string
+                        reason:
+                          description: The reason of the finding that caused the notification.
+                          type: string
+                        resolves:
+                          description: IDs of earlier notifications in this outbox whose problem has ended.
+                          items:
+                            type: string
+                          type: array
+                      type: object
                     createdAt:
                       description: When the notification was queued.
                       type: string
