@@ -1,7 +1,7 @@
 //! Decides how to end all runs before maint is removed, so that no cordon, lock entry or finalizer stays behind.
 //!
 //! Uncommitted runs are cancelled, committed runs finish, and a Held run stops the removal. A halt keeps new runs from
-//! starting. It would also pause the uncordon of a committed run, so it is set only while there is none.
+//! starting. It would also pause an uncordon or the release of kured's lock, so it is set after the last run has ended.
 
 use jiff::Timestamp;
 
@@ -56,18 +56,19 @@ pub fn step<'a>(records: &'a [Maintenance], halt: Option<&str>, now: Timestamp) 
         Some(_) => (None, true),
     };
     let lift = own_halt.is_some().then_some(HaltChange::Lift);
-    let committed = records.iter().find(|record| record.phase().is_committed());
-    if let Some(why) = refusal(records, committed.filter(|_| halted_by_user)) {
+    let unfinished = records.iter().find(|record| is_unfinished(record));
+    let has_committed = records.iter().any(|record| record.phase().is_committed());
+    if let Some(why) = refusal(records, unfinished.filter(|_| halted_by_user)) {
         return Step { halt: lift, cancel: Vec::new(), progress: Progress::Refused(why) };
     }
     let cancel = records.iter().filter(|record| {
         let phase = record.phase();
         // kured would repeat a cancelled request at each query while the committed run lasts.
-        let is_queued = phase == Phase::Pending && committed.is_some();
+        let is_queued = phase == Phase::Pending && has_committed;
         !phase.is_terminal() && !phase.is_committed() && !is_queued && record.spec.cancel.is_none()
     });
     let is_halted = halted_by_user || own_halt.is_some_and(|halt| !is_expired(halt.until, after(now, RENEW_SECONDS)));
-    let halt = match committed {
+    let halt = match unfinished {
         Some(_) => lift,
         None if is_halted => None,
         None => Some(HaltChange::Set(Halt {
@@ -77,7 +78,7 @@ pub fn step<'a>(records: &'a [Maintenance], halt: Option<&str>, now: Timestamp) 
             until: Some(after(now, HALT_SECONDS)),
         })),
     };
-    let progress = match committed.or_else(|| records.iter().find(|record| is_unfinished(record))) {
+    let progress = match unfinished {
         Some(record) => Progress::Waiting(format!("waiting for run {} ({})", name(record), record.phase())),
         None if halt.is_some() => Progress::Waiting("halting maintenance".to_owned()),
         None => Progress::Ready,
@@ -85,7 +86,7 @@ pub fn step<'a>(records: &'a [Maintenance], halt: Option<&str>, now: Timestamp) 
     Step { halt, cancel: cancel.collect(), progress }
 }
 
-/// Why waiting cannot help. `paused` is a committed run that a user's halt keeps from finishing.
+/// Why waiting cannot help. `paused` is a run that a user's halt keeps from finishing.
 fn refusal(records: &[Maintenance], paused: Option<&Maintenance>) -> Option<String> {
     if let Some(held) = records.iter().find(|record| record.phase() == Phase::Held) {
         let (name, node) = (name(held), &held.spec.node_name);
@@ -140,11 +141,12 @@ mod tests {
             ("", Some("unreadable".to_owned()), "||ready"),
             // This needs no leader, so that a broken installation can be removed.
             ("Pending", own.clone(), "|Pending|ready"),
-            ("Pending*", own.clone(), "|Pending|waiting"),
-            ("Draining* Pending", None, "set|Draining Pending|waiting"),
-            ("Acting*", user.clone(), "|Acting|waiting"),
-            ("BackingOut*", user.clone(), "|BackingOut|waiting"),
-            ("Cancelled*", own.clone(), "||waiting"),
+            ("Pending*", own.clone(), "lift|Pending|waiting"),
+            ("Draining* Pending", None, "|Draining Pending|waiting"),
+            ("Acting*", user.clone(), "||refused"),
+            ("BackingOut*", None, "|BackingOut|waiting"),
+            // The run may still hold kured's lock.
+            ("Cancelled*", own.clone(), "lift||waiting"),
             ("Returning* Pending", None, "||waiting"),
             ("Verifying* Cordoning*", own.clone(), "lift|Cordoning|waiting"),
             ("Settling", None, "||waiting"),
