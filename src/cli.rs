@@ -205,6 +205,9 @@ enum Command {
     /// Validate or show the configuration
     #[command(subcommand)]
     Config(config::Config),
+    /// Test the receivers of notifications
+    #[command(subcommand)]
+    Notify(commands::notify::Notify),
     /// Watch one night of maintenance on a simulated cluster (needs no cluster)
     Demo(demo::Demo),
     /// Run many simulations with injected faults and report violations (needs no cluster)
@@ -272,6 +275,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Crds => crds::run(&cli.common),
         Command::Explain(explain) => explain.run(&cli.common).await,
         Command::Config(config) => config.run(&cli.common).await,
+        Command::Notify(notify) => Box::pin(notify.run(&cli.common)).await,
         Command::Demo(demo) => demo.run(&cli.common).await,
         Command::Sim(sim) => sim.run(&cli.common).await,
         Command::Completion(completion) => completion.run(),

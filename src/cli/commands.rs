@@ -12,6 +12,7 @@ pub mod history;
 pub mod hold;
 pub mod lock;
 pub mod matrix;
+pub mod notify;
 pub mod on_node;
 pub mod operator;
 pub mod plan;

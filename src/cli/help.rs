@@ -50,6 +50,7 @@ const EXAMPLES: &[&str] = &[
     "maint halt --reason 'switch upgrade' --until 8h  pause all maintenance for eight hours",
     "maint hold worker2 --reason 'failing disk'  keep maint away from one node",
     "maint release worker2  allow maintenance of the node again",
+    "maint notify test  send a test notification to every receiver",
     "maint crds | kubectl apply -f -  install or upgrade the CRDs",
     "maint completion bash > ~/.local/share/bash-completion/completions/maint  install for bash",
     "maint completion zsh > ~/.zfunc/_maint  install for zsh, with ~/.zfunc in fpath",

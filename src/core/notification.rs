@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use crate::api::record::{Content, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
 use crate::config::Settings;
+pub(crate) use crate::config::Severity;
 use crate::mutant;
 use crate::text::{duration, sanitize, shorten};
 
@@ -23,18 +24,6 @@ const MAX_LINE_CHARS: usize = 400;
 const DAY_SECONDS: i64 = 86_400;
 /// The end of a reminder's headline.
 const REMINDER: &str = " (reminder)";
-
-crate::api::names! {
-    /// How urgent a notification is.
-    Severity, "severity", {
-        /// Nothing is wrong.
-        Info = "info",
-        /// Something is wrong, and it can wait.
-        Warning = "warning",
-        /// Something is wrong, and it cannot wait.
-        Critical = "critical",
-    }
-}
 
 /// A notification that is not queued yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -157,7 +146,8 @@ impl Notification {
     }
 }
 
-fn is_resolved(outbox: &[OutboxEntry], entry: &OutboxEntry) -> bool {
+/// Whether an entry of the outbox replaces this one or reports the end of its problem.
+pub fn is_resolved(outbox: &[OutboxEntry], entry: &OutboxEntry) -> bool {
     outbox.iter().filter_map(|later| later.content.as_ref()).any(|content| content.resolves.contains(&entry.id))
 }
 

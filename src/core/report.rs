@@ -9,6 +9,7 @@ pub mod events;
 pub mod findings;
 mod follow;
 pub mod kured;
+pub mod silences;
 #[cfg(test)]
 mod testing;
 mod window;

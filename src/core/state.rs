@@ -13,6 +13,7 @@ mod document;
 mod observed;
 mod published;
 mod queries;
+pub mod receivers;
 mod since;
 #[cfg(test)]
 mod tests;

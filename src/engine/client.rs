@@ -9,8 +9,10 @@ mod error;
 mod exchange;
 mod failover;
 mod fetch;
+mod outside;
 mod proxy;
 mod retry;
+pub(crate) mod secret;
 mod stack;
 mod transport;
 
@@ -20,6 +22,7 @@ pub use error::ClientError;
 pub use exchange::{Exchange, get, get_with_retries};
 pub use failover::{EndpointAttempt, Failover, Rotation};
 pub use fetch::{Fetch, HttpFetch};
+pub(crate) use outside::{HttpClient, causes, read_body};
 pub(crate) use retry::retry_after;
 pub use retry::retry_throttled;
 pub use transport::{Failure, FailureClass, NoToken, classify};

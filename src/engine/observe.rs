@@ -167,10 +167,13 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
             results.apply(&mut facts, &self.settings, self.clock.now());
         }
         if sources.remove(&SourceId::Alerts) {
-            facts.alerts = alerts::read(&self.fetch, &self.clock, self.settings.alerts.endpoint()).await;
+            let config = &self.settings.alerts;
+            facts.alerts =
+                alerts::read(&self.fetch, &self.clock, config.endpoint(), &config.auth, config.silences_api()).await;
         }
         if sources.remove(&SourceId::KuredAlerts) {
-            facts.kured_alerts = alerts::read(&self.fetch, &self.clock, self.settings.kured.endpoint()).await;
+            let config = &self.settings.kured;
+            facts.kured_alerts = alerts::read(&self.fetch, &self.clock, config.endpoint(), &config.auth, None).await;
         }
         let of_kured = sources.remove(&SourceId::KuredPods);
         let of_network = sources.remove(&SourceId::NetworkAgentPods);

@@ -174,17 +174,25 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// See [`WriteError`].
     pub async fn halt(&self, halt: Option<&Value>) -> Result<(), WriteError> {
+        self.set_control(names::CONTROL_HALT_KEY, halt).await
+    }
+
+    /// Sets or removes (`None`) one key of the ConfigMap `maint-control`.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn set_control(&self, key: &str, document: Option<&Value>) -> Result<(), WriteError> {
         let base = format!("/api/v1/namespaces/{}/configmaps", self.namespace);
-        let text = halt.map(Value::to_string);
-        let patch = json!({"data": {names::CONTROL_HALT_KEY: text}});
+        let text = document.map(Value::to_string);
+        let patch = json!({"data": {key: text}});
         let one = format!("{base}/{}?fieldManager=maint-cli", names::CONTROL_CONFIG_MAP);
         match self.call(Method::PATCH, &one, BodyFormat::Merge, patch).await {
-            Err(WriteError::NotFound(_)) if halt.is_none() => Ok(()),
+            Err(WriteError::NotFound(_)) if document.is_none() => Ok(()),
             Err(WriteError::NotFound(_)) => {
                 let body = json!({
                     "apiVersion": "v1", "kind": "ConfigMap",
                     "metadata": {"name": names::CONTROL_CONFIG_MAP, "namespace": self.namespace},
-                    "data": {names::CONTROL_HALT_KEY: text},
+                    "data": {key: text},
                 });
                 self.call(Method::POST, &format!("{base}?fieldManager=maint-cli"), BodyFormat::Json, body)
                     .await

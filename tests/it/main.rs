@@ -24,6 +24,7 @@ mod fixtures;
 mod health;
 mod installation;
 mod live;
+mod notify;
 mod plan;
 mod post_check;
 mod released;

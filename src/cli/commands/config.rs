@@ -61,6 +61,8 @@ impl Config {
 /// Reads a configuration file.
 pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)
-        .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colors_stderr())))
+    let settings = Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)
+        .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colors_stderr())))?;
+    maint_engine::notify::check_templates(&settings).map_err(|error| anyhow::anyhow!("{}: {error}", path.display()))?;
+    Ok(settings)
 }

@@ -270,7 +270,9 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
                 .pending
                 .iter()
                 .map(|pending| {
-                    if pending.given_up {
+                    if pending.obsolete {
+                        format!("skipped for {}", pending.receiver)
+                    } else if pending.given_up {
                         format!("gave up on {}", pending.receiver)
                     } else {
                         format!(

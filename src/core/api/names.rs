@@ -38,6 +38,10 @@ pub const STATE_CONFIG_MAP: &str = "maint-state";
 pub const CONTROL_UNHALT_KEY: &str = "unhalt";
 /// Key of the halt document {by, reason, since, until} in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_HALT_KEY: &str = "halt";
+/// Key of the request of `maint notify test` in [`CONTROL_CONFIG_MAP`], and of its result in [`STATE_CONFIG_MAP`].
+pub const NOTIFY_TEST_KEY: &str = "notify-test";
+/// Key in [`STATE_CONFIG_MAP`] for the receivers as the leader loaded them: a list of {name, kind, error}.
+pub const STATE_RECEIVERS_KEY: &str = "receivers";
 /// Key of the list of expected API servers in [`STATE_CONFIG_MAP`].
 pub const STATE_API_SERVERS_KEY: &str = "api-servers";
 /// Key in [`STATE_CONFIG_MAP`] for the term of the leader that last wrote it.

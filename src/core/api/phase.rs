@@ -129,6 +129,8 @@ names! {
         Held = "held",
         /// The run has ended.
         Finished = "finished",
+        /// Sent by `maint notify test`, and never stored in an outbox.
+        Test = "test",
         /// A window's report.
         Report = "report",
         /// A post-check failed or passed.

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::HttpAuth;
+
 /// Settings of the kured integration. kured's own configuration is read from its DaemonSet and pods.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -14,6 +16,9 @@ pub struct KuredSettings {
     pub prometheus: String,
     /// Names of alerts that do not block. maint's own alerts never block.
     pub ignore_alerts: Vec<String>,
+    /// Credentials and the CA for the Prometheus.
+    #[serde(skip_serializing_if = "HttpAuth::is_empty")]
+    pub auth: HttpAuth,
     /// The pod that creates kured's sentinel file when a user requests a reboot.
     pub sentinel: SentinelPod,
 }

@@ -1,53 +1,112 @@
 //! `[notify]`: notification receivers.
 //!
-//! The configuration never contains URLs or secrets, only the name of the file or environment variable that holds them.
-
-use std::collections::BTreeSet;
+//! The configuration never contains a secret, only the name of the file or environment variable that holds it.
 
 use serde::{Deserialize, Serialize};
 
-/// Notification receivers.
+use super::HttpAuth;
+use crate::api::names;
+
+names! {
+    /// The protocol of a receiver, and the name of its list under `[notify]`.
+    ReceiverKind, "kind of receiver", {
+        /// A Slack incoming webhook, or an endpoint that is compatible with it.
+        Slack = "slack",
+        /// A webhook that follows Standard Webhooks 1.0.
+        Webhook = "webhook",
+        /// Slack's Web API with a bot token.
+        SlackBot = "slack_bot",
+        /// Alertmanager's API.
+        Alertmanager = "alertmanager",
+        /// An ntfy topic.
+        Ntfy = "ntfy",
+        /// A Discord webhook.
+        Discord = "discord",
+        /// A URL that is requested after every window.
+        Heartbeat = "heartbeat",
+    }
+}
+
+names! {
+    /// The severity of a notification, in ascending order.
+    Severity, "severity", {
+        /// Nothing is wrong.
+        Info = "info",
+        /// Something is wrong, and it can wait.
+        Warning = "warning",
+        /// Something is wrong, and it cannot wait.
+        Critical = "critical",
+    }
+}
+
+/// Notification receivers, by kind.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Notify {
-    /// Webhooks that accept Slack's `{"text": ...}` and respond with `ok`.
-    pub slack: Vec<SlackReceiver>,
+    /// Slack incoming webhooks and compatible endpoints.
+    pub slack: Vec<ReceiverSettings>,
     /// Webhooks that follow Standard Webhooks 1.0.
-    pub webhook: Vec<WebhookReceiver>,
+    pub webhook: Vec<ReceiverSettings>,
+    /// Slack bots.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub slack_bot: Vec<ReceiverSettings>,
+    /// Alertmanagers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub alertmanager: Vec<ReceiverSettings>,
+    /// ntfy topics.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ntfy: Vec<ReceiverSettings>,
+    /// Discord webhooks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub discord: Vec<ReceiverSettings>,
+    /// URLs that are requested after every window.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub heartbeat: Vec<ReceiverSettings>,
 }
 
-/// A webhook that accepts Slack's `{"text": ...}`. Its URL is a secret, because it is enough to post messages.
+/// One receiver. Validation rejects the keys that its kind does not have.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct SlackReceiver {
+pub struct ReceiverSettings {
     /// A unique name, used in the status, logs and metrics.
     pub name: String,
-    /// File that contains the URL. It is read again for each notification.
+    /// `alertmanager` and `slack_bot`, whose URLs are not secret: the base URL of the API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// File that contains the URL. Like every file, it is read again for each notification.
     pub url_file: Option<String>,
-    /// Environment variable that contains the URL. Set either this or `url_file`.
+    /// Environment variable that contains the URL.
     pub url_env: Option<String>,
-    /// Allows `http://`, which sends the URL and the text unencrypted.
-    pub allow_insecure: bool,
-}
-
-/// A webhook that follows Standard Webhooks 1.0. Requests carry `webhook-id`, `webhook-timestamp` and, if a secret is
-/// set, `webhook-signature`.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct WebhookReceiver {
-    /// A unique name, used in the status, logs and metrics.
-    pub name: String,
-    /// File that contains the URL. It is read again for each notification.
-    pub url_file: Option<String>,
-    /// Environment variable that contains the URL. Set either this or `url_file`.
-    pub url_env: Option<String>,
-    /// File that contains the signing secret: `whsec_` followed by 24 to 64 bytes in base64. Without a secret, requests
-    /// are not signed.
+    /// `webhook`: file that contains the signing secret. Without a secret, requests are not signed.
     pub secret_file: Option<String>,
-    /// Environment variable that contains the signing secret. Set at most one of this and `secret_file`.
+    /// `webhook`: environment variable that contains the signing secret.
     pub secret_env: Option<String>,
+    /// `webhook`: file with one `Name: value` header per line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub headers_file: Option<String>,
+    /// `webhook`: a Jinja template of the JSON body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub template: Option<String>,
+    /// `webhook`: file that contains the template, for a body that includes a secret.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub template_file: Option<String>,
+    /// `slack_bot`: file that contains the bot token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_file: Option<String>,
+    /// `slack_bot`: environment variable that contains the bot token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_env: Option<String>,
+    /// `slack_bot`: the name or ID of the channel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub channel: Option<String>,
+    /// The lowest severity that the receiver gets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_severity: Option<Severity>,
     /// Allows `http://`, which sends the URL and the text unencrypted.
     pub allow_insecure: bool,
+    /// Credentials and the CA.
+    #[serde(skip_serializing_if = "HttpAuth::is_empty")]
+    pub auth: HttpAuth,
 }
 
 /// Where a secret is stored.
@@ -59,137 +118,39 @@ pub enum SecretSource {
     Environment(String),
 }
 
-/// An error in the configuration of the receivers.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NotifyError {
-    /// A receiver has no name.
-    #[error("[[notify.{kind}]] entry {number} has no `name`")]
-    NoName {
-        /// `slack` or `webhook`.
-        kind: &'static str,
-        /// The position of the entry, starting at 1.
-        number: usize,
-    },
-    /// Two receivers have the same name. Delivery is tracked by name.
-    #[error("two receivers are named `{0}`: names must be unique")]
-    DuplicateName(String),
-    /// Neither or both of `..._file` and `..._env` are set.
-    #[error("receiver `{receiver}`: set exactly one of `{what}_file` and `{what}_env`")]
-    NotOneSource {
-        /// The receiver's name.
-        receiver: String,
-        /// `url` or `secret`.
-        what: &'static str,
-    },
-}
-
 impl Notify {
-    /// Validates the receivers without reading any secret.
-    ///
-    /// # Errors
-    /// The first error, in file order.
-    pub fn check(&self) -> Result<(), NotifyError> {
-        let slack = self.slack.iter().enumerate().map(|(index, receiver)| ("slack", index, receiver.name.as_str()));
-        let webhook =
-            self.webhook.iter().enumerate().map(|(index, receiver)| ("webhook", index, receiver.name.as_str()));
-        let mut names = BTreeSet::new();
-        for (kind, index, name) in slack.chain(webhook) {
-            if name.is_empty() {
-                return Err(NotifyError::NoName { kind, number: index + 1 });
-            }
-            if !names.insert(name) {
-                return Err(NotifyError::DuplicateName(name.to_owned()));
-            }
-        }
-        self.slack.iter().try_for_each(|receiver| receiver.url().map(drop))?;
-        self.webhook.iter().try_for_each(|receiver| receiver.url().and(receiver.secret()).map(drop))
-    }
-}
-
-impl SlackReceiver {
-    /// Returns the source of the URL.
-    /// Fails if neither or both sources are set.
-    pub fn url(&self) -> Result<SecretSource, NotifyError> {
-        required(&self.name, "url", self.url_file.as_ref(), self.url_env.as_ref())
-    }
-}
-
-impl WebhookReceiver {
-    /// Returns the source of the URL.
-    /// Fails if neither or both sources are set.
-    pub fn url(&self) -> Result<SecretSource, NotifyError> {
-        required(&self.name, "url", self.url_file.as_ref(), self.url_env.as_ref())
-    }
-
-    /// Returns the source of the signing secret, if there is one.
-    /// Fails if both sources are set.
-    pub fn secret(&self) -> Result<Option<SecretSource>, NotifyError> {
-        match (&self.secret_file, &self.secret_env) {
-            (None, None) => Ok(None),
-            (file, environment) => required(&self.name, "secret", file.as_ref(), environment.as_ref()).map(Some),
-        }
-    }
-}
-
-fn required(
-    receiver: &str,
-    what: &'static str,
-    file: Option<&String>,
-    environment: Option<&String>,
-) -> Result<SecretSource, NotifyError> {
-    match (file, environment) {
-        (Some(path), None) => Ok(SecretSource::File(path.clone())),
-        (None, Some(name)) => Ok(SecretSource::Environment(name.clone())),
-        _ => Err(NotifyError::NotOneSource { receiver: receiver.to_owned(), what }),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn receivers_are_checked() {
-        let rows = [
-            ("none", "", Ok(())),
-            (
-                "two kinds",
-                "[[slack]]\nname = 'team'\nurl_file = '/s/url'\n[[webhook]]\nname = 'pager'\nurl_env = 'U'\nsecret_file = '/s/k'\n",
-                Ok(()),
-            ),
-            ("no name", "[[webhook]]\nurl_env = 'U'\n", Err("[[notify.webhook]] entry 1 has no `name`")),
-            (
-                "one name twice, across kinds",
-                "[[slack]]\nname = 'team'\nurl_env = 'U'\n[[webhook]]\nname = 'team'\nurl_env = 'V'\n",
-                Err("two receivers are named `team`: names must be unique"),
-            ),
-            (
-                "no URL",
-                "[[slack]]\nname = 'team'\n",
-                Err("receiver `team`: set exactly one of `url_file` and `url_env`"),
-            ),
-            (
-                "two URLs",
-                "[[slack]]\nname = 'team'\nurl_env = 'U'\nurl_file = '/s/url'\n",
-                Err("receiver `team`: set exactly one of `url_file` and `url_env`"),
-            ),
-            (
-                "two secrets",
-                "[[webhook]]\nname = 'pager'\nurl_env = 'U'\nsecret_env = 'K'\nsecret_file = '/s/k'\n",
-                Err("receiver `pager`: set exactly one of `secret_file` and `secret_env`"),
-            ),
-        ];
-        for (name, text, expected) in rows {
-            let notify: Notify = toml::from_str(text).expect(name);
-            let found = notify.check().map_err(|error| error.to_string());
-            assert_eq!(found, expected.map_err(str::to_owned), "{name}");
+    /// Returns the receivers of one kind.
+    pub fn of_kind(&self, kind: ReceiverKind) -> &[ReceiverSettings] {
+        match kind {
+            ReceiverKind::Slack => &self.slack,
+            ReceiverKind::Webhook => &self.webhook,
+            ReceiverKind::SlackBot => &self.slack_bot,
+            ReceiverKind::Alertmanager => &self.alertmanager,
+            ReceiverKind::Ntfy => &self.ntfy,
+            ReceiverKind::Discord => &self.discord,
+            ReceiverKind::Heartbeat => &self.heartbeat,
         }
     }
 
-    #[test]
-    fn rejects_an_inline_url() {
-        let error =
-            toml::from_str::<Notify>("[[slack]]\nname = 'team'\nurl = 'https://h/x'\n").expect_err("unknown key");
-        assert!(error.to_string().contains("unknown field `url`"), "{error}");
+    /// Returns all receivers with their kinds.
+    pub fn receivers(&self) -> impl Iterator<Item = (ReceiverKind, &ReceiverSettings)> {
+        ReceiverKind::ALL.iter().flat_map(|kind| self.of_kind(*kind).iter().map(|receiver| (*kind, receiver)))
     }
+}
+
+impl ReceiverSettings {
+    /// Returns where the URL is, unless it is in the configuration.
+    pub fn url_source(&self) -> Option<SecretSource> {
+        source(self.url_file.as_ref(), self.url_env.as_ref())
+    }
+
+    /// Returns where the signing secret of a webhook or the token of a bot is.
+    pub fn key_source(&self) -> Option<SecretSource> {
+        source(self.secret_file.as_ref(), self.secret_env.as_ref())
+            .or_else(|| source(self.token_file.as_ref(), self.token_env.as_ref()))
+    }
+}
+
+fn source(file: Option<&String>, variable: Option<&String>) -> Option<SecretSource> {
+    file.cloned().map(SecretSource::File).or_else(|| variable.cloned().map(SecretSource::Environment))
 }

@@ -5,6 +5,7 @@ mod custom;
 mod drain;
 mod kured;
 mod matrix;
+mod notify;
 mod windows;
 mod workloads;
 
@@ -304,12 +305,11 @@ pub(super) const RULES: &[Rule] = &[
         help: "use `http://host:port` or https, optionally with a path; do not put credentials in this file",
         check: kured::prometheus,
     },
+    Rule { help: "runbooks/guide/notifications.md lists the keys of each kind of receiver", check: notify::receivers },
+    Rule { help: "a request has one Authorization header", check: notify::credentials },
     Rule {
-        help: "each receiver needs a unique name and exactly one file or environment variable with its URL",
-        check: |s| match s.notify.check() {
-            Ok(()) => Vec::new(),
-            Err(error) => vec![(path(&["notify"]), error.to_string())],
-        },
+        help: "silences need `alertmanager` under [alerts], and labels that name the node, such as `node`",
+        check: notify::silences,
     },
     Rule {
         help: "the leader needs time for several renewal attempts, and must step down before another replica can \

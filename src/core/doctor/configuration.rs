@@ -76,7 +76,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 
 fn check_receivers(input: &Input<'_>) -> Vec<CheckResult> {
     let notify = &input.settings.notify;
-    match notify.slack.len() + notify.webhook.len() {
+    match notify.receivers().filter(|(kind, _)| *kind != crate::config::ReceiverKind::Heartbeat).count() {
         0 => vec![
             CheckResult::new(Status::Warn, None, "no receiver is configured, so a held node notifies no one")
                 .help("add one (runbooks/guide/notifications.md)"),

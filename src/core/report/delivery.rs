@@ -4,11 +4,24 @@
 //! is retried after 5s, 30s, 2m, 10m and then every 30m, or immediately when a newer notification is queued, and is
 //! abandoned after 24h. A notification that was not attempted for 24h is sent only if it is critical and no receiver
 //! got it, so a newly configured receiver gets no old notifications.
+//!
+//! A critical notification overtakes a failing routine one. What it overtook is obsolete, because it would arrive after
+//! newer news. So is an instruction that has expired or been replaced, and a notification whose reminder is queued.
+
+mod alerts;
+mod layout;
+#[cfg(test)]
+mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::Time;
 use crate::api::record::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
+use crate::api::{MessageKind, Time};
+use crate::config::Severity;
+
+pub use crate::notification::is_resolved;
+pub use alerts::{AlertState, alerts};
+pub use layout::{Escape, Layout, Origin, fit, layout, verbatim};
 
 /// Seconds to wait after each failed attempt. The last value repeats.
 pub const BACKOFF_SECONDS: [i64; 5] = [5, 30, 120, 600, 1_800];
@@ -17,6 +30,29 @@ pub const RETRY_AFTER_MAX_SECONDS: i64 = 3_600;
 /// Maximum characters of a stored error.
 const ERROR_CHARACTERS: usize = 200;
 
+/// Which notifications a receiver gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Subscription {
+    /// Those of at least this severity, and those that resolve one of them.
+    Messages(Severity),
+    /// Those of at least this severity, and all that follow one, since each may end an alert.
+    Alerts(Severity),
+    /// Window reports.
+    Reports,
+}
+
+impl Subscription {
+    fn includes(self, entry: &OutboxEntry, earlier: &[OutboxEntry]) -> bool {
+        match self {
+            Self::Messages(min) => {
+                urgency(entry) >= min || earlier.iter().any(|other| urgency(other) >= min && resolves(entry, other))
+            }
+            Self::Alerts(min) => earlier.iter().chain([entry]).any(|other| urgency(other) >= min),
+            Self::Reports => entry.kind == MessageKind::Report.as_str(),
+        }
+    }
+}
+
 /// The next step for one receiver and one outbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
@@ -24,6 +60,8 @@ pub enum Next {
     Send(usize),
     /// This entry is too old and must be marked with [`Attempt::TooOld`].
     GiveUp(usize),
+    /// This entry must be marked with [`Attempt::Obsolete`].
+    Skip(usize),
     /// Wait until this time.
     Wait(Timestamp),
     /// Nothing is left to send.
@@ -33,8 +71,8 @@ pub enum Next {
 /// The result of a delivery attempt. Errors never contain secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Attempt {
-    /// The receiver accepted the notification.
-    Delivered,
+    /// The receiver accepted the notification. A receiver that edits its messages also returned the message's ID.
+    Delivered(Option<String>),
     /// A temporary failure.
     Retry {
         /// The receiver's `Retry-After` in seconds.
@@ -49,38 +87,95 @@ pub enum Attempt {
     },
     /// Not attempted, because the notification is too old.
     TooOld,
+    /// Not attempted, because the notification has expired or a later one has replaced it.
+    Obsolete,
 }
 
 /// The next step for `receiver` and this outbox.
-pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
+pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, now: Timestamp) -> Next {
+    // The retry of a failing routine entry. It applies unless a critical entry follows.
+    let mut routine_retry = None;
     for (index, entry) in outbox.iter().enumerate() {
-        if entry.delivered_to.iter().any(|name| name == receiver) {
+        let (earlier, later) = (&outbox[..index], &outbox[index + 1..]);
+        let pending = entry.pending.iter().find(|pending| pending.receiver == receiver);
+        let is_settled = is_delivered(entry, receiver) || pending.is_some_and(|pending| pending.given_up);
+        let is_critical = urgency(entry) == Severity::Critical;
+        if is_settled || !subscription.includes(entry, earlier) || (routine_retry.is_some() && !is_critical) {
             continue;
         }
-        let Some(pending) = entry.pending.iter().find(|pending| pending.receiver == receiver) else {
-            match first_attempt(entry, now) {
-                FirstAttempt::Yes => return Next::Send(index),
-                FirstAttempt::TooOld => return Next::GiveUp(index),
-                FirstAttempt::Settled => continue,
-            }
+        let first = pending.is_none().then(|| first_attempt(entry, now));
+        if matches!(first, Some(FirstAttempt::Settled)) {
+            continue;
+        }
+        let replaces = |newer: &OutboxEntry| is_delivered(newer, receiver) || repeats(newer, entry);
+        if is_void_instruction(entry, later, now) || later.iter().any(replaces) {
+            return Next::Skip(index);
+        }
+        let Some(pending) = pending else {
+            return if matches!(first, Some(FirstAttempt::TooOld)) { Next::GiveUp(index) } else { Next::Send(index) };
         };
-        if pending.given_up {
-            continue;
-        }
-        let has_newer =
-            || outbox.iter().skip(index + 1).any(|later| is_between(&later.created_at, &pending.last_attempt_at, now));
+        let has_newer = || later.iter().any(|newer| is_between(&newer.created_at, &pending.last_attempt_at, now));
         // An unparsable time must not suppress the notification.
-        return match pending.next_attempt_at.instant() {
+        let retry = match pending.next_attempt_at.instant() {
             Some(at) if at > now && !has_newer() => Next::Wait(at),
             _ => Next::Send(index),
         };
+        if is_critical {
+            return retry;
+        }
+        routine_retry = Some(retry);
     }
-    Next::Nothing
+    routine_retry.unwrap_or(Next::Nothing)
 }
 
-/// Whether nothing is left to send to any receiver.
-pub fn is_settled(outbox: &[OutboxEntry], receivers: &[String], now: Timestamp) -> bool {
-    receivers.iter().all(|receiver| next(outbox, receiver, now) == Next::Nothing)
+/// The entry's severity, but at least a warning if the user has to act. An unknown severity counts as critical.
+pub fn urgency(entry: &OutboxEntry) -> Severity {
+    let severity = entry.severity.parse().unwrap_or(Severity::Critical);
+    if needs_action(entry) { severity.max(Severity::Warning) } else { severity }
+}
+
+/// Whether the entry must alert the user's phone, which an edited message does not.
+pub fn rings(entry: &OutboxEntry) -> bool {
+    needs_action(entry) || urgency(entry) == Severity::Critical
+}
+
+/// The ID of the message that `entry` replaces, or `None` if it needs a new message. A message that rang is never
+/// overwritten.
+pub fn message_to_edit<'a>(entry: &OutboxEntry, outbox: &'a [OutboxEntry], receiver: &str) -> Option<&'a str> {
+    let earlier = outbox.iter().take_while(|other| other.id != entry.id);
+    let shown = earlier.filter(|other| is_delivered(other, receiver)).last()?;
+    shown.message_ids.get(receiver).filter(|_| !rings(entry) && !rings(shown)).map(String::as_str)
+}
+
+/// Whether the receiver accepted the entry.
+pub fn is_delivered(entry: &OutboxEntry, receiver: &str) -> bool {
+    entry.delivered_to.iter().any(|name| name == receiver)
+}
+
+fn needs_action(entry: &OutboxEntry) -> bool {
+    entry.content.as_ref().map_or(entry.kind == MessageKind::Go.as_str(), |content| content.needs_action)
+}
+
+fn resolves(entry: &OutboxEntry, problem: &OutboxEntry) -> bool {
+    entry.content.as_ref().is_some_and(|content| content.resolves.contains(&problem.id))
+}
+
+/// Whether the entry is a reminder or an update of the same problem.
+fn repeats(entry: &OutboxEntry, problem: &OutboxEntry) -> bool {
+    resolves(entry, problem) && entry.kind == problem.kind && urgency(entry) >= urgency(problem)
+}
+
+/// Whether the entry is an instruction that must no longer be followed. Release 0.1.0 stored no validity, so any later
+/// entry voids its instructions.
+fn is_void_instruction(entry: &OutboxEntry, later: &[OutboxEntry], now: Timestamp) -> bool {
+    if entry.kind != MessageKind::Go.as_str() {
+        return false;
+    }
+    let Some(content) = &entry.content else { return !later.is_empty() };
+    let expired = !content.expires_at.is_empty() && content.expires_at.instant().is_none_or(|at| at <= now);
+    let ends_run =
+        |other: &OutboxEntry| matches!(other.kind.parse(), Ok(MessageKind::Finished | MessageKind::BackedOut));
+    expired || is_resolved(later, entry) || later.iter().any(ends_run)
 }
 
 enum FirstAttempt {
@@ -91,7 +186,7 @@ enum FirstAttempt {
 
 fn first_attempt(entry: &OutboxEntry, now: Timestamp) -> FirstAttempt {
     let old = age_seconds(&entry.created_at, now) >= GIVE_UP_SECONDS;
-    match (old, entry.delivered_to.is_empty(), entry.severity == "critical") {
+    match (old, entry.delivered_to.is_empty(), urgency(entry) == Severity::Critical) {
         (false, ..) | (true, true, true) => FirstAttempt::Yes,
         (true, true, false) => FirstAttempt::TooOld,
         (true, false, _) => FirstAttempt::Settled,
@@ -120,17 +215,18 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
         },
         |index| entry.pending.remove(index),
     );
-    if *attempt != Attempt::TooOld {
+    if !matches!(attempt, Attempt::TooOld | Attempt::Obsolete) {
         entry.attempts += 1;
         pending.attempts += 1;
         pending.last_attempt_at = Time::from(now);
     }
     pending.next_attempt_at = Time::default();
     let error = match attempt {
-        Attempt::Delivered => {
-            if !entry.delivered_to.iter().any(|name| name == receiver) {
+        Attempt::Delivered(message_id) => {
+            if !is_delivered(entry, receiver) {
                 entry.delivered_to.push(receiver.to_owned());
             }
+            entry.message_ids.extend(message_id.clone().map(|id| (receiver.to_owned(), id)));
             if entry.pending.is_empty() {
                 entry.last_error = String::new();
             }
@@ -149,218 +245,57 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
         }
         Attempt::Refused { error } => {
             pending.given_up = true;
-            format!("{receiver}: abandoned, permanently rejected: {error}")
+            format!("{receiver}: abandoned: {error}")
         }
         Attempt::TooOld => {
             pending.given_up = true;
             format!("{receiver}: abandoned, not attempted within 24h")
+        }
+        Attempt::Obsolete => {
+            (pending.given_up, pending.obsolete) = (true, true);
+            format!("{receiver}: not sent, because it no longer applied")
         }
     };
     entry.last_error = error.chars().take(ERROR_CHARACTERS).collect();
     entry.pending.push(pending);
 }
 
-/// Merges the attempt results from `known` that are not persisted yet into an outbox that was just read.
-pub fn merge(outbox: &mut [OutboxEntry], known: &[OutboxEntry]) {
+/// Adds the results in `known` to an outbox that was read from the cluster. Returns whether it lacked any.
+pub fn merge(outbox: &mut [OutboxEntry], known: &[OutboxEntry]) -> bool {
+    let mut lacked = false;
     for entry in outbox {
         let Some(known) = known.iter().find(|other| other.id == entry.id) else { continue };
+        let mut changed = false;
         for receiver in &known.delivered_to {
-            if !entry.delivered_to.contains(receiver) {
+            if !is_delivered(entry, receiver) {
                 entry.delivered_to.push(receiver.clone());
+                entry.message_ids.extend(known.message_ids.get(receiver).map(|id| (receiver.clone(), id.clone())));
+                entry.pending.retain(|pending| pending.receiver != *receiver);
+                changed = true;
             }
         }
-        for unsaved in &known.pending {
-            match entry.pending.iter_mut().find(|current| current.receiver == unsaved.receiver) {
-                Some(current) if current.attempts < unsaved.attempts || unsaved.given_up => current.clone_from(unsaved),
-                Some(_) => {}
-                None => entry.pending.push(unsaved.clone()),
+        let progress = |pending: &PendingDelivery| (pending.given_up, pending.attempts);
+        for result in &known.pending {
+            if is_delivered(entry, &result.receiver) {
+                continue;
             }
+            match entry.pending.iter_mut().find(|stored| stored.receiver == result.receiver) {
+                Some(stored) if progress(stored) >= progress(result) => continue,
+                Some(stored) => stored.clone_from(result),
+                None => entry.pending.push(result.clone()),
+            }
+            changed = true;
         }
-        entry.pending.retain(|pending| !entry.delivered_to.contains(&pending.receiver));
+        if changed {
+            entry.attempts = entry.attempts.max(known.attempts);
+            entry.last_error.clone_from(&known.last_error);
+            lacked = true;
+        }
     }
+    lacked
 }
 
 fn backoff_seconds(attempts: i64) -> i64 {
     let index = usize::try_from(attempts - 1).unwrap_or(0).min(BACKOFF_SECONDS.len() - 1);
     BACKOFF_SECONDS[index]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn now() -> Timestamp {
-        Timestamp::from_second(1_796_000_400).expect("a time")
-    }
-
-    fn later(seconds: i64) -> Timestamp {
-        now() + SignedDuration::from_secs(seconds)
-    }
-
-    fn entry(id: &str, created: i64) -> OutboxEntry {
-        OutboxEntry {
-            id: id.to_owned(),
-            kind: "started".to_owned(),
-            severity: "info".to_owned(),
-            created_at: Time::from(later(created)),
-            ..OutboxEntry::default()
-        }
-    }
-
-    fn marked(mut entry: OutboxEntry, results: &[(&str, Attempt, i64)]) -> OutboxEntry {
-        for (receiver, attempt, at) in results {
-            mark(&mut entry, receiver, attempt, later(*at));
-        }
-        entry
-    }
-
-    fn failed() -> Attempt {
-        Attempt::Retry { retry_after_seconds: None, error: "status 503".to_owned() }
-    }
-
-    fn refused() -> Attempt {
-        Attempt::Refused { error: "status 404, no_service".to_owned() }
-    }
-
-    #[test]
-    fn notifications_are_sent_in_order_and_retried() {
-        use Attempt::Delivered;
-        const DAY: i64 = 86_400;
-        let critical = |created| OutboxEntry { severity: "critical".to_owned(), ..entry("1", created) };
-        let rows = [
-            ("nothing", vec![], Next::Nothing),
-            ("new", vec![entry("1", 0)], Next::Send(0)),
-            ("delivered", vec![marked(entry("1", -5), &[("team", Delivered, 0)])], Next::Nothing),
-            ("another got it", vec![marked(entry("1", -5), &[("other", Delivered, 0)])], Next::Send(0)),
-            ("another failed", vec![marked(entry("1", -5), &[("other", failed(), 0)])], Next::Send(0)),
-            ("failed just now", vec![marked(entry("1", -5), &[("team", failed(), 0)])], Next::Wait(later(5))),
-            ("failed 5 s ago", vec![marked(entry("1", -9), &[("team", failed(), -5)])], Next::Send(0)),
-            (
-                "failed twice",
-                vec![marked(entry("1", -9), &[("team", failed(), -6), ("team", failed(), 0)])],
-                Next::Wait(later(30)),
-            ),
-            (
-                "Retry-After exceeds the backoff",
-                vec![marked(
-                    entry("1", -9),
-                    &[("team", Attempt::Retry { retry_after_seconds: Some(90), error: "429".to_owned() }, 0)],
-                )],
-                Next::Wait(later(90)),
-            ),
-            (
-                "Retry-After of a week",
-                vec![marked(
-                    entry("1", -9),
-                    &[("team", Attempt::Retry { retry_after_seconds: Some(7 * DAY), error: "429".to_owned() }, 0)],
-                )],
-                Next::Wait(later(3_600)),
-            ),
-            (
-                "the first waits, the second waits behind it",
-                vec![marked(entry("1", -9), &[("team", failed(), 0)]), entry("2", -1)],
-                Next::Wait(later(5)),
-            ),
-            (
-                "a newer notification triggers a retry, in order",
-                vec![marked(entry("1", -9), &[("team", failed(), -2)]), entry("2", -1)],
-                Next::Send(0),
-            ),
-            (
-                "refused: the next one",
-                vec![marked(entry("1", -9), &[("team", refused(), 0)]), entry("2", -1)],
-                Next::Send(1),
-            ),
-            ("not attempted for a day, never delivered", vec![entry("1", -DAY), entry("2", 0)], Next::GiveUp(0)),
-            ("one second less", vec![entry("1", 1 - DAY)], Next::Send(0)),
-            ("critical: late is better than never", vec![critical(-7 * DAY)], Next::Send(0)),
-            (
-                "critical, but another got it: this receiver is new",
-                vec![marked(critical(-7 * DAY), &[("other", Delivered, -7 * DAY)])],
-                Next::Nothing,
-            ),
-            ("queued with a future timestamp", vec![entry("1", 500)], Next::Send(0)),
-            ("an invalid time", vec![OutboxEntry { created_at: "soon".into(), ..entry("1", 0) }], Next::Send(0)),
-        ];
-        for (name, outbox, expected) in rows {
-            assert_eq!(next(&outbox, "team", now()), expected, "{name}");
-            let settled = is_settled(&outbox, &["team".to_owned()], now());
-            assert_eq!(settled, expected == Next::Nothing, "{name}");
-        }
-    }
-
-    #[test]
-    fn delivery_is_abandoned_after_a_day_of_failures() {
-        let mut outbox = [entry("1", 0), OutboxEntry { severity: "critical".to_owned(), ..entry("2", 0) }];
-        let (mut at, mut waits) = (now(), Vec::new());
-        while next(&outbox, "team", at) != Next::Send(1) {
-            match next(&outbox, "team", at) {
-                Next::Send(0) => mark(&mut outbox[0], "team", &failed(), at),
-                Next::Wait(until) => {
-                    waits.push(until.duration_since(at).as_secs());
-                    at = until;
-                }
-                other => panic!("{other:?}"),
-            }
-            assert!(waits.len() < 100);
-        }
-        assert_eq!(waits[..6], [5, 30, 120, 600, 1_800, 1_800]);
-        assert!((GIVE_UP_SECONDS..GIVE_UP_SECONDS + 1_800).contains(&waits.iter().sum()), "{waits:?}");
-        assert_eq!(outbox[0].last_error, "team: abandoned after 24h: status 503");
-        assert!(outbox[0].pending[0].given_up);
-        assert_eq!(usize::try_from(outbox[0].attempts), Ok(waits.len() + 1));
-    }
-
-    #[test]
-    fn attempts_are_recorded() {
-        let rows = [
-            ("delivered", vec![("team", Attempt::Delivered, 0)], "", 1, 0),
-            ("failed", vec![("team", failed(), 0)], "team: status 503", 1, 1),
-            ("failed, then delivered", vec![("team", failed(), 0), ("team", Attempt::Delivered, 5)], "", 2, 0),
-            (
-                "one receiver fails",
-                vec![("team", failed(), 0), ("other", Attempt::Delivered, 5)],
-                "team: status 503",
-                2,
-                1,
-            ),
-            (
-                "refused",
-                vec![("team", refused(), 0)],
-                "team: abandoned, permanently rejected: status 404, no_service",
-                1,
-                1,
-            ),
-            ("too old", vec![("team", Attempt::TooOld, 0)], "team: abandoned, not attempted within 24h", 0, 1),
-        ];
-        for (name, results, error, attempts, pending) in rows {
-            let found = marked(entry("1", 0), &results);
-            assert_eq!(
-                (found.last_error.as_str(), found.attempts, found.pending.len()),
-                (error, attempts, pending),
-                "{name}"
-            );
-        }
-        let long = Attempt::Refused { error: "x".repeat(5_000) };
-        assert_eq!(marked(entry("1", 0), &[("team", long, 0)]).last_error.chars().count(), 200);
-    }
-
-    #[test]
-    fn merge_adds_unpersisted_results() {
-        let read = marked(entry("1", 0), &[("team", failed(), 0)]);
-        let twice = marked(read.clone(), &[("team", failed(), 6)]);
-        let done = marked(read.clone(), &[("team", Attempt::Delivered, 6)]);
-        let rows = [
-            ("a newer try", read.clone(), twice.clone(), 2),
-            ("an older one", twice, read.clone(), 2),
-            ("delivered meanwhile", read.clone(), done.clone(), 0),
-            ("delivered already", done, read.clone(), 0),
-            ("another message", read, marked(entry("2", 0), &[("team", Attempt::Delivered, 0)]), 1),
-        ];
-        for (name, read, known, attempts) in rows {
-            let mut outbox = [read];
-            merge(&mut outbox, &[known]);
-            assert_eq!(outbox[0].pending.first().map_or(0, |pending| pending.attempts), attempts, "{name}");
-        }
-    }
 }

@@ -39,6 +39,9 @@ impl Stored {
             command.truncate(1);
             command.push(REDACTED.to_owned());
         }
+        for template in settings.notify.webhook.iter_mut().filter_map(|receiver| receiver.template.as_mut()) {
+            *template = REDACTED.to_owned();
+        }
         // Settings hold only strings, numbers, lists and maps with string keys, so this cannot fail.
         let mut settings = serde_json::to_value(settings).unwrap_or_default();
         edit_strings(&mut settings, "", &|_, text| redact_url(text));
@@ -174,6 +177,8 @@ mod tests {
     #[test]
     fn secrets_are_not_published() {
         let mut settings = settings("custom = [{ id = 'custom-a', http.url = 'http://ups/ok?n=$node&key=hunter2' }]");
+        settings.notify =
+            toml::from_str("webhook = [{name = 'a', url_env = 'U', template = 'hunter2'}]").expect("TOML");
         settings.alerts.alertmanager = "https://me:hunter2@alerts:9093/prefix".to_owned();
         settings.action.pod.command = ["ipmitool", "-P", "hunter2"].map(str::to_owned).to_vec();
         let stored = Stored::new(&settings, 1);

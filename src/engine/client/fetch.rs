@@ -1,9 +1,12 @@
-//! Plain GET requests outside the Kubernetes API: Prometheus, Alertmanager and kured's metrics.
+//! Plain requests outside the Kubernetes API: Prometheus, Alertmanager and kured's metrics.
 
 use std::future::Future;
-use std::sync::OnceLock;
 
-use reqwest::{Client, redirect};
+use maint_core::config::HttpAuth;
+use reqwest::Method;
+use serde_json::Value;
+
+use super::outside::{HttpClient, causes, read_body};
 
 /// Maximum response size in bytes. A larger response is an error.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
@@ -12,48 +15,42 @@ const BODY_LIMIT: usize = 4 * 1024 * 1024;
 pub trait Fetch: Send + Sync + 'static {
     /// Returns the status code and the body.
     fn get(&self, url: &str) -> impl Future<Output = Result<(u16, Vec<u8>), String>> + Send;
+
+    /// Like [`Fetch::get`], with credentials and a CA. Fakes ignore them.
+    fn get_with(&self, url: &str, _auth: &HttpAuth) -> impl Future<Output = Result<(u16, Vec<u8>), String>> + Send {
+        self.get(url)
+    }
 }
 
 /// Implements [`Fetch`] over HTTP.
 #[derive(Debug, Default)]
-pub struct HttpFetch(OnceLock<Client>);
+pub struct HttpFetch(HttpClient);
 
 impl HttpFetch {
-    /// Builds the client on first use, so that a failure affects only that request and not the service.
-    fn client(&self) -> Result<Client, String> {
-        if let Some(client) = self.0.get() {
-            return Ok(client.clone());
+    /// Sends one request with an optional JSON body. Returns the status code and the response body.
+    pub async fn send(
+        &self,
+        method: Method,
+        url: &str,
+        auth: &HttpAuth,
+        body: Option<&Value>,
+    ) -> Result<(u16, Vec<u8>), String> {
+        let mut request = self.0.request(method, url, auth).await?;
+        if let Some(body) = body {
+            request = request.json(body);
         }
-        // reqwest panics without a provider. Installing it again is harmless.
-        crate::client::install_crypto_provider();
-        let built = Client::builder()
-            .redirect(redirect::Policy::none())
-            .retry(reqwest::retry::never())
-            .no_proxy()
-            .user_agent(concat!("maint/", env!("CARGO_PKG_VERSION")))
-            .build()
-            .map_err(|error| format!("cannot build the HTTP client: {error}"))?;
-        Ok(self.0.get_or_init(|| built).clone())
+        let response = request.send().await.map_err(causes)?;
+        let status = response.status().as_u16();
+        Ok((status, read_body(response, BODY_LIMIT).await?))
     }
-}
-
-/// reqwest's message only says that sending failed. The causes show whether the connection, DNS or the certificate
-/// failed.
-fn with_cause(error: reqwest::Error) -> String {
-    crate::notify::causes(&error.without_url())
 }
 
 impl Fetch for HttpFetch {
     async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
-        let mut response = self.client()?.get(url).send().await.map_err(with_cause)?;
-        let status = response.status().as_u16();
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(with_cause)? {
-            body.extend_from_slice(&chunk);
-            if body.len() > BODY_LIMIT {
-                return Err(format!("the response exceeds {} MiB", BODY_LIMIT / 1024 / 1024));
-            }
-        }
-        Ok((status, body))
+        self.get_with(url, &HttpAuth::default()).await
+    }
+
+    async fn get_with(&self, url: &str, auth: &HttpAuth) -> Result<(u16, Vec<u8>), String> {
+        self.send(Method::GET, url, auth, None).await
     }
 }

@@ -95,6 +95,7 @@ where
         let annotation_poller = self.watch_annotations();
         let mut include_finished = true;
         let ended = loop {
+            include_finished |= self.dispatcher.delivery.has_room_again();
             let listed = tokio::select! {
                 biased;
                 () = lost.cancelled() => break ControllerEnd::LeaseLost,
@@ -156,7 +157,13 @@ where
     ) {
         for record in records {
             let Some(name) = record.metadata.name.clone() else { continue };
-            if running.contains_key(&name) || self.is_complete(record) {
+            if running.contains_key(&name) {
+                continue;
+            }
+            if is_complete(record) {
+                if !self.dispatcher.is_settled(record) {
+                    self.dispatcher.delivery.adopt(&name, &record.spec.node_name);
+                }
                 continue;
             }
             let (wake, evictions) = (Arc::new(Notify::new()), Evictions::default());
@@ -190,15 +197,6 @@ where
             let watching = self.watch_node(&record.spec.node_name, Arc::clone(&wake), evictions);
             running.insert(name, RunningReconciler { wake, handle, node_watch: watching });
         }
-    }
-
-    /// Whether the Maintenance has no work or notifications left.
-    fn is_complete(&self, record: &Maintenance) -> bool {
-        let has_finalizer =
-            record.metadata.finalizers.as_ref().is_some_and(|all| all.iter().any(|one| one == plan::FINALIZER));
-        record.phase().is_terminal()
-            && !has_finalizer
-            && self.dispatcher.is_settled(record.status.as_ref(), self.env.clock.now())
     }
 
     fn watch_records(&self, changed: mpsc::Sender<WakeTarget>) -> Option<JoinHandle<Option<()>>> {
@@ -267,6 +265,11 @@ where
             .await;
         }))
     }
+}
+
+/// Whether the run has finished and is cleaned up.
+fn is_complete(record: &Maintenance) -> bool {
+    record.phase().is_terminal() && !record.metadata.finalizers.iter().flatten().any(|one| one == plan::FINALIZER)
 }
 
 /// Waits for the next tick, or forever if there are no ticks.

@@ -9,6 +9,7 @@ use maint_core::config::Settings;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
 use maint_core::report::events;
 use maint_core::state::ObservedState;
+use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::Notify;
 
 use super::report_outboxes::ReportOutboxes;
@@ -106,6 +107,10 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         let now = clock.now();
         let (step, next) =
             memory.step(&Input { facts: &facts, reports: &reports, settings, term: guard.term().0, now });
+        if let Some(keys) = ReceiverKeys::of(&facts, settings) {
+            // If the queue is full, the next poll reads the keys again.
+            let _ = self.sinks.receiver_keys.try_send(keys);
+        }
         if let Some(matrix) = facts.matrix.known() {
             self.metrics.set_matrix(matrix);
         }

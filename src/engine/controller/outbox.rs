@@ -2,66 +2,43 @@
 //! recorded in the next write.
 //!
 //! The reconciler remains the only writer of its Maintenance. The delivery queues handle retries, so delivery never
-//! blocks a run.
+//! blocks a run. Once the reconciler has ended, [`Receipts`](super::Receipts) records the results.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceStatus, OutboxEntry};
+use maint_core::api::Phase;
+use maint_core::api::record::{Maintenance, OutboxEntry};
+use maint_core::config::Settings;
 use maint_core::mutant;
 use maint_core::plan;
-use maint_core::report::delivery;
-use tokio::sync::{Notify, mpsc};
+use maint_core::report::silences;
+use tokio::sync::Notify;
 
-use crate::notify::{Delivery, DeliveryOutcome};
-use crate::runtime::Env;
+use crate::notify::{Delivery, OutboxOwner, Silences};
 
-/// Submits notifications for all objects and routes each result to the reconciler that owns it.
+/// Passes the state of all objects on to receivers and silences.
 pub struct Dispatcher {
-    delivery: Delivery,
-    receivers: Vec<String>,
-    boxes: Mutex<BTreeMap<String, Mailbox>>,
+    /// The delivery queues.
+    pub delivery: Delivery,
+    /// The silences, if they are enabled.
+    pub silences: Option<Silences>,
     /// The runs in progress, by name. They outlive their reconcilers, which stop when the Lease is lost.
     in_flight: Mutex<BTreeMap<String, Maintenance>>,
 }
 
-/// The delivery results for one object.
-struct Mailbox {
-    outcomes: Vec<DeliveryOutcome>,
-    wake: Arc<Notify>,
-}
-
 impl Dispatcher {
-    /// Starts the task that routes delivery results.
-    pub fn start(
-        env: &Env,
-        delivery: Delivery,
-        receivers: Vec<String>,
-        mut results: mpsc::UnboundedReceiver<DeliveryOutcome>,
-    ) -> Arc<Self> {
-        let dispatcher = Arc::new(Self { delivery, receivers, boxes: Mutex::default(), in_flight: Mutex::default() });
-        let router = Arc::clone(&dispatcher);
-        env.tasks.spawn(async move {
-            while let Some(outcome) = results.recv().await {
-                router.route(outcome);
-            }
-        });
-        dispatcher
+    /// Creates a dispatcher.
+    pub fn new(delivery: Delivery, settings: &Settings) -> Arc<Self> {
+        let silences = settings.alerts.silences.enabled.then(Silences::default);
+        Arc::new(Self { delivery, silences, in_flight: Mutex::default() })
     }
 
-    fn with<T>(&self, apply: impl FnOnce(&mut BTreeMap<String, Mailbox>) -> T) -> T {
-        apply(&mut self.boxes.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    fn route(&self, outcome: DeliveryOutcome) {
-        self.with(|boxes| {
-            // Without a reconciler, the result is dropped. The next reconciler submits the notification again.
-            if let Some(known) = boxes.get_mut(&outcome.record) {
-                known.outcomes.push(outcome);
-                known.wake.notify_one();
-            }
-        });
+    /// Forgets the outboxes and silences at the end of a term.
+    pub fn clear(&self) {
+        self.delivery.clear();
+        self.silences.iter().for_each(Silences::clear);
     }
 
     /// Notifies of an API outage for each run in flight, and waits for the delivery. The caller sets a limit.
@@ -70,24 +47,19 @@ impl Dispatcher {
         for (name, record) in records {
             let Some(entry) = plan::api_lost(&record, since, now) else { continue };
             let (wake, mut entries) = (Arc::new(Notify::new()), [entry]);
-            let mut outbox = Outbox::new(Arc::clone(self), name, Arc::clone(&wake));
-            outbox.offer(&record.spec.node_name, &entries);
-            while !outbox.are_settled(&entries, now) {
+            let outbox = Outbox::new(Arc::clone(self), name, Arc::clone(&wake));
+            // No later notification resolves this one, so it counts as the end of its outbox.
+            outbox.offer(OutboxOwner { node: Some(record.spec.node_name), open: false }, &entries);
+            while !self.delivery.is_settled(&entries) {
                 wake.notified().await;
                 outbox.mark(&mut entries);
-                outbox.written();
             }
         }
     }
 
-    /// Whether every notification of a status was delivered or given up for every receiver.
-    pub fn is_settled(&self, status: Option<&MaintenanceStatus>, now: Timestamp) -> bool {
-        status.is_none_or(|status| self.are_settled(&status.outbox, now))
-    }
-
-    /// Like [`Self::is_settled`], for a list of outbox entries.
-    pub fn are_settled(&self, outbox: &[OutboxEntry], now: Timestamp) -> bool {
-        delivery::is_settled(outbox, &self.receivers, now)
+    /// Whether every notification of a run was delivered or given up for every receiver.
+    pub fn is_settled(&self, record: &Maintenance) -> bool {
+        record.status.as_ref().is_none_or(|status| self.delivery.is_settled(&status.outbox))
     }
 }
 
@@ -95,69 +67,61 @@ impl Dispatcher {
 pub struct Outbox {
     dispatcher: Arc<Dispatcher>,
     record: String,
-    /// Results that have not been written to the status yet.
-    unwritten: Vec<DeliveryOutcome>,
+    /// Whether the node was last reported as silenced.
+    silenced: Option<bool>,
 }
 
 impl Outbox {
     /// Creates the outbox for an object. `wake` is notified when a result arrives.
     pub fn new(dispatcher: Arc<Dispatcher>, record: String, wake: Arc<Notify>) -> Self {
-        dispatcher.with(|boxes| boxes.insert(record.clone(), Mailbox { outcomes: Vec::new(), wake }));
-        Self { dispatcher, record, unwritten: Vec::new() }
+        dispatcher.delivery.attach(&record, wake);
+        Self { dispatcher, record, silenced: None }
     }
 
-    /// Retains the Maintenance while its run is in progress, for [`Dispatcher::notify_api_lost`].
-    pub fn track(&self, record: Option<&Maintenance>) {
+    /// Submits a Maintenance as it is stored, or `None` if it was deleted.
+    pub fn track(&mut self, record: Option<&Maintenance>, now: Timestamp) {
         let mut in_flight = self.dispatcher.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(record) = record.filter(|record| record.phase().is_in_flight()) {
             in_flight.entry(self.record.clone()).or_insert_with(|| record.clone());
         } else {
             in_flight.remove(&self.record);
         }
-    }
-
-    /// Applies the delivery results to the outbox entries.
-    pub fn mark(&mut self, outbox: &mut [OutboxEntry]) {
-        let arrived = self
-            .dispatcher
-            .with(|boxes| boxes.get_mut(&self.record).map(|known| std::mem::take(&mut known.outcomes)))
-            .unwrap_or_default();
-        self.unwritten.extend(arrived);
-        for outcome in &self.unwritten {
-            if let Some(entry) = outbox.iter_mut().find(|entry| entry.id == outcome.entry) {
-                mutant!(LosesReceipts if outcome.attempt == delivery::Attempt::Delivered => continue);
-                delivery::mark(entry, &outcome.receiver, &outcome.attempt, outcome.at);
-            }
+        drop(in_flight);
+        let node =
+            record.filter(|record| silences::is_wanted(record, now)).map(|record| record.spec.node_name.as_str());
+        if let Some(silences) = &self.dispatcher.silences
+            && record.is_none_or(|record| record.phase() != Phase::Pending)
+            && self.silenced.replace(node.is_some()) != Some(node.is_some())
+        {
+            silences.set(&self.record, node, now);
         }
+        let owner = record.map(|record| OutboxOwner {
+            node: Some(record.spec.node_name.clone()),
+            open: !record.phase().is_terminal(),
+        });
+        let entries = record.and_then(|record| record.status.as_ref()).map(|status| status.outbox.as_slice());
+        self.offer(owner.unwrap_or_default(), entries.unwrap_or_default());
     }
 
-    /// Confirms that the changes from [`Self::mark`] were written.
-    pub fn written(&mut self) {
-        self.unwritten.clear();
+    /// Adds the delivery results to entries that are about to be written. Returns whether they lacked any.
+    pub fn mark(&self, entries: &mut [OutboxEntry]) -> bool {
+        self.dispatcher.delivery.mark(&self.record, entries)
     }
 
-    /// Submits the undelivered notifications.
-    pub fn offer(&self, node: &str, outbox: &[OutboxEntry]) {
+    /// Submits the entries as they are stored.
+    pub fn offer(&self, owner: OutboxOwner, entries: &[OutboxEntry]) {
         mutant!(SendsNothing => return);
-        if !outbox.is_empty() {
-            self.dispatcher.delivery.offer(&self.record, node, outbox.to_vec());
-        }
+        self.dispatcher.delivery.offer(&self.record, owner, entries);
     }
 
-    /// Whether all notifications are settled and all results are written.
-    pub fn is_settled(&self, status: Option<&MaintenanceStatus>, now: Timestamp) -> bool {
-        self.unwritten.is_empty() && self.dispatcher.is_settled(status, now)
-    }
-
-    /// Like [`Self::is_settled`], for a list of outbox entries.
-    pub fn are_settled(&self, outbox: &[OutboxEntry], now: Timestamp) -> bool {
-        self.unwritten.is_empty() && self.dispatcher.are_settled(outbox, now)
+    /// See [`Dispatcher::is_settled`].
+    pub fn is_settled(&self, record: &Maintenance) -> bool {
+        self.dispatcher.is_settled(record)
     }
 }
 
 impl Drop for Outbox {
     fn drop(&mut self) {
-        self.dispatcher.with(|boxes| boxes.remove(&self.record));
-        self.dispatcher.delivery.forget(&self.record);
+        self.dispatcher.delivery.detach(&self.record);
     }
 }

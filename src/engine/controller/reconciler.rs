@@ -47,7 +47,7 @@ pub struct Ports<O, F, R> {
 /// Why a reconciler stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReconcilerEnd {
-    /// The run finished and its notifications are settled.
+    /// The run finished and is cleaned up. Its notifications may still be pending.
     Done,
     /// The Maintenance was deleted.
     Gone,
@@ -201,7 +201,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         let record = match self.ports.records.get(&self.name).await {
             Ok(Some(record)) => record,
             Ok(None) => {
-                self.outbox.track(None);
+                self.outbox.track(None, self.clock.now());
                 return Requeue::End(ReconcilerEnd::Gone);
             }
             Err(error) => {
@@ -247,7 +247,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         if !progress_only && let Some(requeue) = self.apply_effects(&record, &step).await {
             return requeue;
         }
-        if step.done && self.outbox.is_settled(record.status.as_ref(), self.clock.now()) {
+        if step.done {
             return Requeue::End(ReconcilerEnd::Done);
         }
         mutant!(WritesAllTheTime => return Requeue::WaitUntil(self.clock.now() + SignedDuration::from_millis(100)));
@@ -263,8 +263,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
 
     /// Whether a deleted Maintenance has undelivered notifications, which removing the finalizer would lose.
     fn would_lose_notifications(&self, record: &Maintenance) -> bool {
-        record.metadata.deletion_timestamp.is_some()
-            && !self.outbox.is_settled(record.status.as_ref(), self.clock.now())
+        record.metadata.deletion_timestamp.is_some() && !self.outbox.is_settled(record)
     }
 
     /// Returns when to write changed drain counters if the last write was less than a second ago.
@@ -394,13 +393,6 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         step
     }
 
-    fn offer(&self, record: &Maintenance) {
-        self.outbox.track(Some(record));
-        if let Some(status) = &record.status {
-            self.outbox.offer(&record.spec.node_name, &status.outbox);
-        }
-    }
-
     /// Writes the status if it changed, at most once per second, and submits new notifications.
     async fn write(
         &mut self,
@@ -411,7 +403,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         let unchanged = record.status.as_ref() == Some(&status);
         mutant!(WritesAllTheTime => let unchanged = false);
         if unchanged {
-            self.offer(&record);
+            self.outbox.track(Some(&record), self.clock.now());
             return Ok(record);
         }
         mutant!(WritesAllTheTime => *last_write = None);
@@ -429,8 +421,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                         self.finished.notify_one();
                     }
                 }
-                self.outbox.written();
-                self.offer(&written);
+                self.outbox.track(Some(&written), self.clock.now());
                 Ok(written)
             }
             // Another client may have written first. Read again and decide again instead of overwriting.

@@ -10,6 +10,8 @@ use maint_core::facts::Facts;
 use maint_core::plan::Step;
 use maint_core::report::events;
 use maint_core::state::ObservedState;
+use maint_core::state::receivers::ReceiverKeys;
+use tokio::sync::mpsc;
 
 use super::state_writer::PendingState;
 use crate::notify::Events;
@@ -21,6 +23,8 @@ pub struct Sinks {
     pub events: Events,
     /// Observations that are waiting to be persisted.
     pub pending_state: Arc<PendingState>,
+    /// Passes what the monitor has read on to [`ReceiverChecks`](super::ReceiverChecks).
+    pub receiver_keys: mpsc::Sender<ReceiverKeys>,
 }
 
 /// Records the Events and observations of one reconciler.

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use maint_core::api::record::MaintenanceReport;
+use maint_core::api::Verdict;
+use maint_core::api::record::{MaintenanceReport, OutboxEntry};
+use maint_core::monitor::{is_monitor_report, verdict_of};
 use tokio::sync::Notify;
 
 use super::outbox::Outbox;
 use super::reporter::ReportContext;
 use crate::execute::WriteError;
+use crate::notify::OutboxOwner;
 
 /// The outboxes of reports with undelivered notifications.
 #[derive(Default)]
@@ -39,20 +42,21 @@ impl ReportOutboxes {
         report: &mut MaintenanceReport,
     ) -> Result<(), WriteError> {
         let (Some(name), Some(status)) = (report.metadata.name.clone(), report.status.as_ref()) else { return Ok(()) };
-        if !self.boxes.contains_key(&name) && context.dispatcher.are_settled(&status.outbox, context.clock.now()) {
+        // The alerts of an open check are renewed, so its outbox stays submitted.
+        let open = is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
+        let is_done = |entries: &[OutboxEntry]| !open && context.dispatcher.delivery.is_settled(entries);
+        if !self.boxes.contains_key(&name) && is_done(&status.outbox) {
             return Ok(());
         }
         let mut status = status.clone();
         let outbox = self.boxes.entry(name.clone()).or_insert_with(|| {
             Outbox::new(Arc::clone(&context.dispatcher), name.clone(), Arc::clone(&self.result_ready))
         });
-        outbox.mark(&mut status.outbox);
-        if report.status.as_ref() != Some(&status) {
+        if outbox.mark(&mut status.outbox) {
             *report = context.reports.write_status(&context.guard, report, &status).await?;
         }
-        outbox.written();
-        outbox.offer("", &status.outbox);
-        if outbox.are_settled(&status.outbox, context.clock.now()) {
+        outbox.offer(OutboxOwner { node: None, open }, &status.outbox);
+        if is_done(&status.outbox) {
             self.boxes.remove(&name);
         }
         Ok(())

@@ -23,8 +23,6 @@ use crate::runtime::Clock;
 
 /// Interval between checks for windows that have ended.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// The interval while a notification is pending.
-const DELIVERY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The dependencies for writing reports and sending their notifications.
 #[derive(Clone)]
@@ -65,18 +63,13 @@ impl<O: Observe, F, R: Records> Reporter<O, F, R> {
         let mut outboxes = ReportOutboxes::default();
         let mut coverage = Coverage { since: self.context.clock.now(), is_complete: false, excluded: BTreeSet::new() };
         loop {
-            let wait = match self.poll(&mut coverage, &mut outboxes).await {
-                Ok(()) if outboxes.is_empty() => POLL_INTERVAL,
-                Ok(()) => DELIVERY_POLL_INTERVAL,
-                Err(error) => {
-                    tracing::warn!(category = error.category(), %error, "failed to create window reports");
-                    POLL_INTERVAL
-                }
-            };
+            if let Err(error) = self.poll(&mut coverage, &mut outboxes).await {
+                tracing::warn!(category = error.category(), %error, "failed to create window reports");
+            }
             tokio::select! {
                 biased;
                 () = outboxes.wait_for_result() => {}
-                () = self.context.clock.sleep(wait) => {}
+                () = self.context.clock.sleep(POLL_INTERVAL) => {}
             }
         }
     }

@@ -1,17 +1,49 @@
 //! One delivery queue per receiver. Each queue sends notifications one at a time and never waits for another receiver.
 
-use std::collections::BTreeMap;
-use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Timestamp;
+use futures_util::future::BoxFuture;
+use jiff::{SignedDuration, Timestamp};
 use maint_core::api::record::OutboxEntry;
-use maint_core::report::delivery::{self, Attempt, Next};
-use tokio::sync::{mpsc, watch};
+use maint_core::config::{ReceiverKind, Severity};
+use maint_core::report::delivery::{self, Attempt, Next, Subscription};
+use tokio::sync::watch;
 
-use super::receiver::Notification;
+use super::outboxes::{OutboxOwner, Shared, State, Submitted};
 use crate::runtime::Env;
+
+/// Minimum interval between notifications to one receiver. Slack accepts about one per second.
+const SEND_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval at which firing alerts are sent again, because Alertmanager loses them when it restarts.
+const RENEW_INTERVAL: SignedDuration = SignedDuration::from_secs(60);
+
+/// A notification to deliver.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Notification {
+    /// Name of the Maintenance or report that it belongs to.
+    pub record: String,
+    /// The state of that object.
+    pub owner: OutboxOwner,
+    /// The outbox entry.
+    pub entry: OutboxEntry,
+    /// The entire outbox, including the entry.
+    pub outbox: Vec<OutboxEntry>,
+    /// The entry was delivered before, and its alerts are only kept firing.
+    pub renewal: bool,
+}
+
+impl Notification {
+    /// A notification that is not part of a stored outbox.
+    pub fn standalone(entry: OutboxEntry) -> Self {
+        Self { outbox: vec![entry.clone()], entry, ..Self::default() }
+    }
+
+    fn of(record: &str, submitted: &Submitted, entry: &OutboxEntry, renewal: bool) -> Self {
+        let (owner, outbox) = (submitted.owner.clone(), submitted.entries.clone());
+        Self { record: record.to_owned(), owner, entry: entry.clone(), outbox, renewal }
+    }
+}
 
 /// Sends notifications to one receiver.
 pub trait NotificationSender: Send + Sync + 'static {
@@ -19,207 +51,163 @@ pub trait NotificationSender: Send + Sync + 'static {
     fn name(&self) -> &str;
 
     /// Makes one delivery attempt, with its own timeout.
-    fn post(&self, notification: &Notification, now: Timestamp) -> impl Future<Output = Attempt> + Send;
-}
+    fn post<'a>(&'a self, notification: &'a Notification, now: Timestamp) -> BoxFuture<'a, Attempt>;
 
-/// The result of a delivery attempt. The writer of the outbox records it with [`delivery::mark`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DeliveryOutcome {
-    /// Name of the object that owns the outbox.
-    pub record: String,
-    /// `OutboxEntry::id`
-    pub entry: String,
-    /// Name of the receiver.
-    pub receiver: String,
-    /// The result of the attempt.
-    pub attempt: Attempt,
-    /// When the attempt ended.
-    pub at: Timestamp,
-}
+    /// Returns the receiver's protocol.
+    fn kind(&self) -> ReceiverKind {
+        ReceiverKind::Webhook
+    }
 
-/// A handle for submitting outboxes. The queues stop when all handles are dropped.
-#[derive(Debug, Clone)]
-pub struct Delivery {
-    outboxes: SharedOutboxes,
-    changed: Arc<watch::Sender<()>>,
-}
+    /// Returns which notifications the receiver gets.
+    fn subscription(&self) -> Subscription {
+        Subscription::Messages(Severity::Info)
+    }
 
-/// Minimum interval between notifications to one receiver. Slack accepts about one per second.
-const SEND_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The submitted outboxes, by object name.
-#[derive(Debug, Default)]
-struct OutboxMap(BTreeMap<String, SubmittedOutbox>);
-
-#[derive(Debug, Default)]
-struct SubmittedOutbox {
-    node: String,
-    outbox: Vec<OutboxEntry>,
-}
-
-#[derive(Debug, Clone, Default)]
-struct SharedOutboxes(Arc<Mutex<OutboxMap>>);
-
-impl SharedOutboxes {
-    fn with<T>(&self, apply: impl FnOnce(&mut BTreeMap<String, SubmittedOutbox>) -> T) -> T {
-        apply(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).0)
+    /// Reads the receiver's secrets and builds a request without sending it. The error contains no secret.
+    fn check(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
     }
 }
 
-/// Starts delivery. The result channel can be unbounded because each receiver has one attempt at a time.
-pub fn start_delivery<P: NotificationSender>(
-    env: &Env,
-    receivers: Vec<P>,
-) -> (Delivery, mpsc::UnboundedReceiver<DeliveryOutcome>) {
-    let (changed, seen) = watch::channel(());
-    let (outcomes, results) = mpsc::unbounded_channel();
-    let outboxes = SharedOutboxes::default();
-    for receiver in receivers {
-        let queue = ReceiverQueue {
-            env: env.clone(),
-            outboxes: outboxes.clone(),
-            receiver,
-            outcomes: outcomes.clone(),
-            not_before: Timestamp::MIN,
-        };
-        env.tasks.spawn(queue.run(seen.clone()));
-    }
-    (Delivery { outboxes, changed: Arc::new(changed) }, results)
-}
-
-impl Delivery {
-    /// Submits an outbox without waiting. Results that the outbox does not show yet are preserved. Call this after
-    /// every write, and once per unfinished object when a new leader starts.
-    pub fn offer(&self, record: &str, node: &str, mut outbox: Vec<OutboxEntry>) {
-        self.outboxes.with(|records| {
-            if let Some(submitted) = records.get(record) {
-                delivery::merge(&mut outbox, &submitted.outbox);
-            }
-            records.insert(record.to_owned(), SubmittedOutbox { node: node.to_owned(), outbox });
-        });
-        self.changed.send_replace(());
-    }
-
-    /// Removes the outbox of an object that was deleted or has nothing left to send.
-    pub fn forget(&self, record: &str) {
-        self.outboxes.with(|records| records.remove(record));
-    }
-}
-
-struct ReceiverQueue<P> {
+pub(super) struct ReceiverQueue {
     env: Env,
-    outboxes: SharedOutboxes,
-    receiver: P,
-    outcomes: mpsc::UnboundedSender<DeliveryOutcome>,
+    shared: Arc<Shared>,
+    receiver: Arc<dyn NotificationSender>,
     /// The end of the pause that the receiver requested with `Retry-After`.
     not_before: Timestamp,
+    /// When the next round of renewals starts.
+    renew_at: Timestamp,
+    /// The outboxes that are left in the current round.
+    renewals: Vec<String>,
 }
 
 enum QueueAction {
-    Send(Notification),
-    TooOld { record: String, entry: String },
+    Send(Box<Notification>),
+    Abandon { record: String, entry: String, why: Attempt },
     Wait(Option<Timestamp>),
 }
 
-impl<P: NotificationSender> ReceiverQueue<P> {
-    async fn run(mut self, mut changed: watch::Receiver<()>) {
-        let stopping = self.env.tasks.stopping();
-        loop {
+impl ReceiverQueue {
+    pub(super) fn new(env: &Env, shared: Arc<Shared>, receiver: Arc<dyn NotificationSender>) -> Self {
+        let never = Timestamp::MIN;
+        Self { env: env.clone(), shared, receiver, not_before: never, renew_at: never, renewals: Vec::new() }
+    }
+
+    pub(super) async fn run(mut self, mut changed: watch::Receiver<()>) {
+        let (stopping, shared, clock) = (self.env.tasks.stopping(), Arc::clone(&self.shared), self.env.clock.clone());
+        while !stopping.is_cancelled() {
             changed.mark_unchanged();
-            let now = self.env.clock.now();
-            match self.next_action(now) {
+            let now = clock.now();
+            match shared.with(|state| self.next_action(state, now)) {
                 QueueAction::Send(notification) => {
-                    // If shutdown interrupts an attempt, the next leader sends the notification again.
-                    let Some(attempt) = stopping.run_until_cancelled(self.receiver.post(&notification, now)).await
-                    else {
-                        return;
-                    };
-                    self.record_attempt(&notification.record, &notification.entry.id, attempt);
-                    if stopping.run_until_cancelled(self.env.clock.sleep(SEND_INTERVAL)).await.is_none() {
-                        return;
+                    // Shutdown does not interrupt an attempt, because its result must be recorded.
+                    let attempt = self.receiver.post(&notification, now).await;
+                    if !notification.renewal {
+                        self.record_attempt(&notification.record, &notification.entry.id, &attempt);
+                    } else if let Attempt::Retry { error, .. } | Attempt::Refused { error } = &attempt {
+                        tracing::warn!(receiver = self.receiver.name(), error, "cannot renew alerts");
                     }
+                    shared.with(|state| state.in_flight -= 1);
+                    shared.attempt_ended.notify_one();
+                    stopping.run_until_cancelled(clock.sleep(SEND_INTERVAL)).await;
                 }
-                QueueAction::TooOld { record, entry } => self.record_attempt(&record, &entry, Attempt::TooOld),
+                QueueAction::Abandon { record, entry, why } => self.record_attempt(&record, &entry, &why),
                 QueueAction::Wait(until) => {
                     let wait = until.map(|until| Duration::try_from(until.duration_since(now)).unwrap_or_default());
-                    let clock = self.env.clock.clone();
-                    let due = async move {
-                        match wait {
-                            Some(wait) => clock.sleep(wait).await,
-                            None => std::future::pending().await,
-                        }
-                    };
                     tokio::select! {
                         biased;
                         () = stopping.cancelled() => return,
                         more = changed.changed() => if more.is_err() { return },
-                        () = due => {}
+                        () = clock.sleep(wait.unwrap_or_default()), if wait.is_some() => {}
                     }
                 }
             }
         }
     }
 
-    /// Selects the most urgent notification of all outboxes: critical ones first, then the oldest.
-    fn next_action(&self, now: Timestamp) -> QueueAction {
-        let name = self.receiver.name();
-        self.outboxes.with(|records| {
-            let mut best: Option<((bool, &str), Notification)> = None;
-            let mut wait: Option<Timestamp> = None;
-            for (record, SubmittedOutbox { node, outbox }) in records.iter() {
-                match delivery::next(outbox, name, now) {
-                    Next::GiveUp(index) => {
-                        let entry = outbox.get(index).map(|entry| entry.id.clone()).unwrap_or_default();
-                        return QueueAction::TooOld { record: record.clone(), entry };
-                    }
-                    Next::Wait(at) => wait = Some(wait.map_or(at, |wait| wait.min(at))),
-                    Next::Nothing => {}
-                    Next::Send(index) => {
-                        let Some(entry) = outbox.get(index) else { continue };
-                        // An outbox is sent in order, so a critical entry also raises the priority of the entries
-                        // before it.
-                        let critical = outbox.iter().skip(index).any(|entry| entry.severity == "critical");
-                        let key = (!critical, entry.created_at.as_str());
-                        if best.as_ref().is_none_or(|(other, _)| key < *other) {
-                            let notification =
-                                Notification { record: record.clone(), node: node.clone(), entry: entry.clone() };
-                            best = Some((key, notification));
-                        }
-                    }
+    /// Selects the most urgent notification of all outboxes: critical ones first, then the oldest, then renewals.
+    fn next_action(&mut self, state: &mut State, now: Timestamp) -> QueueAction {
+        if state.paused {
+            return QueueAction::Wait(None);
+        }
+        let subscription = self.receiver.subscription();
+        let (mut due, mut waits) = (Vec::new(), Vec::new());
+        for (record, submitted) in &state.outboxes {
+            let entries = &submitted.entries;
+            let abandon = |index: usize, why| QueueAction::Abandon {
+                record: record.clone(),
+                entry: entries[index].id.clone(),
+                why,
+            };
+            match delivery::next(entries, self.receiver.name(), subscription, now) {
+                Next::GiveUp(index) => return abandon(index, Attempt::TooOld),
+                Next::Skip(index) => return abandon(index, Attempt::Obsolete),
+                Next::Wait(at) => waits.push(at),
+                Next::Nothing => {}
+                Next::Send(index) => {
+                    // A critical entry also raises the priority of the entries before it.
+                    let critical = entries[index..].iter().any(|entry| delivery::urgency(entry) == Severity::Critical);
+                    due.push(((!critical, &entries[index].created_at), record, submitted, &entries[index]));
                 }
             }
-            match best {
-                Some(_) if self.not_before > now => QueueAction::Wait(Some(self.not_before)),
-                Some((_, notification)) => QueueAction::Send(notification),
-                None => QueueAction::Wait(wait),
+        }
+        if self.not_before > now {
+            return QueueAction::Wait(Some(self.not_before));
+        }
+        let best = due.into_iter().min_by_key(|(key, ..)| *key);
+        let mut notification =
+            best.map(|(_, record, submitted, entry)| Notification::of(record, submitted, entry, false));
+        if notification.is_none() && matches!(subscription, Subscription::Alerts(_)) {
+            notification = self.next_renewal(state, now);
+            waits.push(self.renew_at);
+        }
+        match notification {
+            Some(notification) => {
+                state.in_flight += 1;
+                QueueAction::Send(Box::new(notification))
             }
+            None => QueueAction::Wait(waits.into_iter().min()),
+        }
+    }
+
+    fn next_renewal(&mut self, state: &State, now: Timestamp) -> Option<Notification> {
+        if self.renewals.is_empty() && now >= self.renew_at {
+            self.renew_at = now.saturating_add(RENEW_INTERVAL).unwrap_or(Timestamp::MAX);
+            self.renewals = state.outboxes.keys().cloned().collect();
+        }
+        let name = self.receiver.name();
+        std::iter::from_fn(|| self.renewals.pop()).find_map(|record| {
+            let submitted = state.outboxes.get(&record).filter(|submitted| submitted.owner.open)?;
+            // A problem can outlast the 24 hours of retries, so an entry counts even if it was never delivered.
+            let attempted = |entry: &&OutboxEntry| {
+                delivery::is_delivered(entry, name)
+                    || entry.pending.iter().any(|one| one.receiver == name && one.given_up)
+            };
+            Some(Notification::of(&record, submitted, submitted.entries.iter().rfind(attempted)?, true))
         })
     }
 
-    fn record_attempt(&mut self, record: &str, entry: &str, attempt: Attempt) {
-        let (at, name) = (self.env.clock.now(), self.receiver.name().to_owned());
+    fn record_attempt(&mut self, record: &str, entry: &str, attempt: &Attempt) {
+        let (at, name) = (self.env.clock.now(), self.receiver.name());
         if let Attempt::Retry { retry_after_seconds: Some(seconds), .. } = attempt {
-            let pause = jiff::SignedDuration::from_secs(seconds.min(delivery::RETRY_AFTER_MAX_SECONDS));
+            let pause = SignedDuration::from_secs((*seconds).min(delivery::RETRY_AFTER_MAX_SECONDS));
             self.not_before = at.saturating_add(pause).unwrap_or(at);
         }
-        match &attempt {
-            Attempt::Delivered => tracing::info!(receiver = name, record, "notification delivered"),
+        match attempt {
+            Attempt::Delivered(_) => tracing::info!(receiver = name, record, "notification delivered"),
             Attempt::Retry { error, .. } => {
                 tracing::warn!(receiver = name, record, error, "notification failed, will retry");
             }
             Attempt::Refused { error } => tracing::error!(receiver = name, record, error, "notification rejected"),
             Attempt::TooOld => tracing::error!(receiver = name, record, "notification expired"),
+            Attempt::Obsolete => tracing::info!(receiver = name, record, "skipped an obsolete notification"),
         }
-        self.outboxes.with(|records| {
-            let known = records
-                .get_mut(record)
-                .and_then(|submitted| submitted.outbox.iter_mut().find(|known| known.id == entry));
-            if let Some(known) = known {
-                delivery::mark(known, &name, &attempt, at);
-            }
+        self.shared.with(|state| {
+            let Some(submitted) = state.outboxes.get_mut(record) else { return };
+            let Some(known) = submitted.entries.iter_mut().find(|known| known.id == entry) else { return };
+            delivery::mark(known, name, attempt, at);
+            submitted.unwritten = true;
+            submitted.writer.as_deref().unwrap_or(&self.shared.detached_result).notify_one();
         });
-        let (record, entry) = (record.to_owned(), entry.to_owned());
-        // If the writer is gone, the result is not stored and the next leader sends the notification again.
-        let _ = self.outcomes.send(DeliveryOutcome { record, entry, receiver: name, attempt, at });
     }
 }

@@ -2,27 +2,52 @@
 
 use std::time::Duration;
 
+use maint_core::config::HttpAuth;
 use maint_core::facts::{Alert, FailureKind, Listed, Observation};
+use maint_core::report::silences::is_silenced_by_user;
+use serde_json::Value;
 
 use crate::client::Fetch;
+use crate::notify::list_silences;
 use crate::runtime::Clock;
 
 /// Timeout of the query.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Queries the configured server, if there is one.
-pub(super) async fn read(fetch: &impl Fetch, clock: &Clock, endpoint: Option<(&str, String)>) -> Listed<Alert> {
+/// Queries the configured server, if there is one. `silences_api` is set if the response includes silenced alerts.
+pub(super) async fn read(
+    fetch: &impl Fetch,
+    clock: &Clock,
+    endpoint: Option<(&str, String)>,
+    auth: &HttpAuth,
+    silences_api: Option<String>,
+) -> Listed<Alert> {
     let Some((server, url)) = endpoint else { return Observation::NotAsked };
     let at = clock.now();
     let failed = |kind, why: String| {
         let detail = format!("cannot query {server}: {why}");
         Observation::Failed { kind, detail, at }
     };
-    match clock.timeout(LIMIT, fetch.get(&url)).await {
+    match clock.timeout(LIMIT, query(fetch, &url, auth, silences_api)).await {
         Ok(Ok((status, body))) => Alert::parse_response(server, status, &body, at),
         Ok(Err(why)) => failed(FailureKind::Transport, why),
         Err(elapsed) => failed(FailureKind::Timeout, elapsed.to_string()),
     }
+}
+
+/// Removes the alerts that a user silenced. maint's own silences never change a gate's result.
+async fn query(
+    fetch: &impl Fetch,
+    url: &str,
+    auth: &HttpAuth,
+    silences_api: Option<String>,
+) -> Result<(u16, Vec<u8>), String> {
+    let (status, body) = fetch.get_with(url, auth).await?;
+    let Some(api) = silences_api else { return Ok((status, body)) };
+    let Ok(mut alerts) = serde_json::from_slice::<Vec<Value>>(&body) else { return Ok((status, body)) };
+    let silences = list_silences(fetch, &api, auth).await?;
+    alerts.retain(|alert| !is_silenced_by_user(alert, &silences));
+    Ok((status, Value::Array(alerts).to_string().into_bytes()))
 }
 
 #[cfg(test)]
@@ -64,7 +89,7 @@ mod tests {
         for (row, alerts, answer, urls, expected) in rows {
             let (env, _owner) = env();
             let script = Script(answer, Mutex::default());
-            let got = match read(&script, &env.clock, alerts.endpoint()).await {
+            let got = match read(&script, &env.clock, alerts.endpoint(), &alerts.auth, None).await {
                 Observation::NotAsked => "not asked".to_owned(),
                 Observation::Known { value, .. } => format!("known {}", value.len()),
                 Observation::Failed { kind, .. } => kind.to_string(),
@@ -76,5 +101,31 @@ mod tests {
                 "{row}"
             );
         }
+    }
+
+    /// An Alertmanager with one alert silenced by maint and one silenced by a user.
+    struct Silenced;
+
+    impl Fetch for Silenced {
+        async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
+            let alert = |id: &str| serde_json::json!({"labels": {"alertname": id}, "status": {"silencedBy": [id]}});
+            let body = match url.trim_start_matches("http://a/api/v2/") {
+                "silences" => {
+                    serde_json::json!([{"id": "Own", "createdBy": "maint"}, {"id": "User", "createdBy": "anna"}])
+                }
+                "alerts?active=true&silenced=true&inhibited=false" => serde_json::json!([alert("Own"), alert("User")]),
+                other => return Err(format!("unexpected request {other}")),
+            };
+            Ok((200, body.to_string().into_bytes()))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn own_silences_do_not_hide_alerts_from_the_gate() {
+        let (env, _owner) = env();
+        let mut alerts = Alerts { alertmanager: "http://a".to_owned(), ..Alerts::default() };
+        alerts.silences.enabled = true;
+        let found = read(&Silenced, &env.clock, alerts.endpoint(), &alerts.auth, alerts.silences_api()).await;
+        assert_eq!(found.good().map(Alert::name).collect::<Vec<_>>(), ["Own"]);
     }
 }

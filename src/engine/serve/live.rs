@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::SourceId;
-use maint_core::config::{NotifyError, Settings};
+use maint_core::config::Settings;
 use tokio::sync::Notify;
 
 use super::own_image;
@@ -21,7 +21,8 @@ use crate::probe::ProbeServers;
 use crate::request::Requests;
 use crate::runtime::{Env, TaskOwner};
 
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
+/// Covers a delivery in progress, and stays below the pod's termination grace period of 30 seconds.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The options of the service.
 #[derive(Debug, Clone)]
@@ -46,9 +47,6 @@ pub enum ServeError {
         #[from]
         cause: ClientError,
     },
-    /// A notification receiver is not fully configured.
-    #[error(transparent)]
-    Notify(#[from] NotifyError),
     /// The leader election settings are invalid.
     #[error(transparent)]
     Election(#[from] ElectionError),
@@ -126,7 +124,7 @@ pub async fn serve(
             instance: options.pod.clone(),
         })),
         ticks: ticks(&env).await,
-        receivers: receivers(&settings.notify)?,
+        receivers: receivers(&settings),
         pod: options.pod.clone(),
         node: options.node.clone(),
         health: Arc::new(Health::default()),

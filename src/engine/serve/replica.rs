@@ -10,17 +10,18 @@ use maint_core::config::Settings;
 use maint_core::election::{Lost, Term};
 use maint_core::plan::{self, LeaderPlacement};
 use maint_core::state;
-use tokio::sync::{Notify, watch};
+use maint_core::state::receivers::ReceiverKeys;
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 
 use super::Health;
 use crate::controller::{
-    Controller, ControllerEnd, Dispatcher, Monitor, Ports, RebootRequests, Records, ReportContext, Reporter, Sinks,
-    StateWriter, Watches,
+    Controller, ControllerEnd, Dispatcher, Monitor, Ports, RebootRequests, Receipts, ReceiverChecks, Records,
+    ReportContext, Reporter, Sinks, StateWriter, Watches,
 };
 use crate::execute::{Fenced, Reports};
 use crate::leader::{Candidacy, ElectionError, Leadership, LeaseGuard, LeaseStore, Release, start_election};
-use crate::notify::{EventSink, Events, Metrics, NotificationSender, start_delivery};
+use crate::notify::{Delivery, EventSink, Events, Metrics, NotificationSender};
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Env;
 
@@ -28,6 +29,8 @@ use crate::runtime::Env;
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader that lost the API tries to send notifications before it exits.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a leader that steps down waits for deliveries in progress and records their results.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a follower checks for an active run on its own node.
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long that check may delay joining the election.
@@ -88,9 +91,7 @@ where
     /// Fails if the leader election settings are invalid.
     pub async fn run(self) -> Result<ReplicaEnd, ElectionError> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
-        let names = receivers.iter().map(|receiver| receiver.name().to_owned()).collect();
-        let (delivery, results) = start_delivery(&env, receivers);
-        let dispatcher = Dispatcher::start(&env, delivery, names, results);
+        let dispatcher = Dispatcher::new(Delivery::start(&env, receivers), &settings);
         // The election takes a released Lease at its first read, so decide this first. When in doubt, abstain.
         let declines = env.clock.timeout(FIRST_CHECK_TIMEOUT, declines_lease(&ports, node.as_deref())).await;
         let mut abstaining = declines.ok().flatten().unwrap_or(true);
@@ -174,7 +175,8 @@ where
             }
             None => (Events::disabled(), None),
         };
-        let aside = Sinks { events, pending_state: Arc::default() };
+        let (receiver_keys, polled_keys) = mpsc::channel(1);
+        let aside = Sinks { events, pending_state: Arc::default(), receiver_keys };
         let state_writer = StateWriter {
             ports: Arc::clone(&self.ports),
             clock: self.env.clock.clone(),
@@ -185,6 +187,7 @@ where
         let state_task = self.env.tasks.spawn(state_writer.run());
         self.metrics.set_leader(true);
         let reporting = self.start_reporting(guard, &aside);
+        let notifying = self.start_notifying(guard, polled_keys);
         let controller = Controller {
             ports: Arc::clone(&self.ports),
             watches: self.watches.clone(),
@@ -197,12 +200,48 @@ where
             sinks: aside,
         };
         let ended = controller.run().await;
-        for task in event_task.into_iter().chain(reporting).chain([state_task]) {
+        for task in event_task.into_iter().chain(reporting).chain(notifying).chain([state_task]) {
             task.abort();
             let _ = task.await;
         }
+        if matches!(ended, ControllerEnd::HandOver | ControllerEnd::Stopped)
+            && self.env.clock.timeout(FLUSH_TIMEOUT, self.receipts(guard).flush()).await.is_err()
+        {
+            tracing::warn!("cannot record all deliveries; the next leader may repeat a notification");
+        }
+        self.dispatcher.clear();
         self.metrics.set_leader(false);
         ended
+    }
+
+    fn receipts(&self, guard: &LeaseGuard) -> Receipts<O, F, R> {
+        Receipts {
+            ports: Arc::clone(&self.ports),
+            reports: self.reports.clone(),
+            guard: guard.clone(),
+            clock: self.env.clock.clone(),
+            delivery: self.dispatcher.delivery.clone(),
+        }
+    }
+
+    /// Starts the tasks that record deliveries, check the receivers and maintain silences.
+    fn start_notifying(&self, guard: &LeaseGuard, polled: mpsc::Receiver<ReceiverKeys>) -> [JoinHandle<Option<()>>; 3] {
+        let (receipts, dispatcher) = (self.receipts(guard), Arc::clone(&self.dispatcher));
+        let (settings, clock) = (Arc::clone(&self.settings), self.env.clock.clone());
+        let checks = ReceiverChecks {
+            ports: Arc::clone(&self.ports),
+            guard: guard.clone(),
+            clock: clock.clone(),
+            settings: Arc::clone(&settings),
+            delivery: dispatcher.delivery.clone(),
+        };
+        let silencing = async move {
+            if let Some(silences) = &dispatcher.silences {
+                silences.run(&settings, &clock).await;
+            }
+        };
+        let tasks = &self.env.tasks;
+        [tasks.spawn(async move { receipts.run().await }), tasks.spawn(checks.run(polled)), tasks.spawn(silencing)]
     }
 
     /// The API may never come back, so a leader that lost it notifies before it exits.

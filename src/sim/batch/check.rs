@@ -36,7 +36,7 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     let end = &result.end;
     let finished = matches!(end.phase.as_str(), "Succeeded" | "Failed" | "Cancelled");
     let notified = result.record().and_then(|record| record.status).is_some_and(|status| {
-        !status.outbox.is_empty() && status.outbox.iter().all(|entry| !entry.delivered_to.is_empty())
+        !status.outbox.is_empty() && status.outbox.iter().all(maint_core::api::record::OutboxEntry::is_handled)
     });
     // Storage may need longer to recover than the simulation lasts. The deadline catches a run that never ends.
     let heals = end.phase == "Settling" && deadline(result) > result.history.steps.last().map(|step| step.at);

@@ -77,8 +77,7 @@ pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::records(&objects).filter_map(|record| {
         let outbox = record.at("/status/outbox").and_then(Value::as_array);
-        let notified =
-            outbox.is_some_and(|all| !all.is_empty() && all.iter().all(|one| one.at("/deliveredTo/0").is_some()));
+        let notified = outbox.is_some_and(|all| !all.is_empty() && all.iter().all(views::is_notified));
         let why = match phase(record) {
             "Succeeded" | "Failed" | "Cancelled" if is_retained_for_unreadable_lock(&objects, record) => return None,
             "Succeeded" | "Failed" | "Cancelled" if object::has_finalizers(record) => {

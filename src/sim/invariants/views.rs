@@ -31,6 +31,11 @@ pub fn node<'a>(objects: &'a Objects, name: &str) -> Option<&'a Value> {
     objects.get(&ObjectKey::node(name)).map(Arc::as_ref)
 }
 
+/// Whether an outbox entry was delivered, or was skipped because it no longer applied.
+pub fn is_notified(entry: &Value) -> bool {
+    entry.at("/deliveredTo/0").is_some() || entry.at("/pending/0/obsolete").is_some()
+}
+
 pub fn is_cordoned(node: &Value) -> bool {
     node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true)
 }

@@ -3,9 +3,10 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
-use maint_core::report::delivery::Attempt;
+use maint_core::report::delivery::{Attempt, message_to_edit};
 use maint_engine::controller::{RebootRequests, Records};
 use maint_engine::execute::Fenced;
 use maint_engine::leader::{ElectionError, LeaseStore};
@@ -40,6 +41,8 @@ struct ReceiverState {
     delivered: Vec<OutboxEntry>,
     down: bool,
     refused: u64,
+    attempts: u64,
+    latency: Duration,
 }
 
 impl FakeReceiver {
@@ -65,6 +68,37 @@ impl FakeReceiver {
         self.lock().refused
     }
 
+    /// How many deliveries were started.
+    pub fn attempts(&self) -> u64 {
+        self.lock().attempts
+    }
+
+    /// Delays each request, and each response, by this time.
+    pub fn set_latency(&self, latency: Duration) {
+        self.lock().latency = latency;
+    }
+
+    async fn travel(&self) {
+        let latency = self.lock().latency;
+        if !latency.is_zero() {
+            sleep(latency).await;
+        }
+    }
+
+    /// Like a Slack bot, it returns the ID of the new or edited message.
+    fn receive(&self, Notification { entry, outbox, .. }: &Notification) -> Attempt {
+        let mut mail = self.lock();
+        if mail.down {
+            mail.refused += 1;
+            // The real receiver reports a failed connection in the same way.
+            let error = redacted(format!("{ADDRESS}: connection refused"), &SecretString::from(ADDRESS), None);
+            return Attempt::Retry { retry_after_seconds: None, error };
+        }
+        mail.delivered.push(entry.clone());
+        let edited = message_to_edit(entry, outbox, self.name()).map(str::to_owned);
+        Attempt::Delivered(edited.or_else(|| Some(mail.delivered.len().to_string())))
+    }
+
     fn lock(&self) -> MutexGuard<'_, ReceiverState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -75,16 +109,14 @@ impl NotificationSender for FakeReceiver {
         "slack"
     }
 
-    async fn post(&self, notification: &Notification, _: Timestamp) -> Attempt {
-        let mut mail = self.lock();
-        if mail.down {
-            mail.refused += 1;
-            // The real receiver reports a failed connection in the same way.
-            let error = redacted(format!("{ADDRESS}: connection refused"), &SecretString::from(ADDRESS), None);
-            return Attempt::Retry { retry_after_seconds: None, error };
-        }
-        mail.delivered.push(notification.entry.clone());
-        Attempt::Delivered
+    fn post<'a>(&'a self, notification: &'a Notification, _: Timestamp) -> BoxFuture<'a, Attempt> {
+        Box::pin(async move {
+            self.lock().attempts += 1;
+            self.travel().await;
+            let attempt = self.receive(notification);
+            self.travel().await;
+            attempt
+        })
     }
 }
 

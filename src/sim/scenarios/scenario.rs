@@ -116,7 +116,7 @@ impl Simulation {
         let Some(record) = self.object(&record_key(RECORD)) else { return false };
         let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         let outbox = list("/status/outbox");
-        let notified = !outbox.is_empty() && outbox.iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        let notified = !outbox.is_empty() && outbox.iter().all(crate::invariants::views::is_notified);
         notified && list("/metadata/finalizers").is_empty() && self.is_finished()
     }
 }

@@ -1,6 +1,7 @@
 //! Tests that run whole simulations.
 
 mod crashes;
+mod delivery;
 mod drain_speed;
 mod drains;
 mod frozen;

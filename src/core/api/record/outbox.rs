@@ -1,5 +1,7 @@
 //! Queued notifications and the state of their delivery.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -28,12 +30,22 @@ pub struct OutboxEntry {
     /// Receivers that accepted the notification.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub delivered_to: Vec<String>,
+    /// The ID of the message that shows the notification, for each receiver that edits its messages.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub message_ids: BTreeMap<String, String>,
     /// The last delivery error, with secrets removed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub last_error: String,
     /// Receivers for which delivery was attempted and has not succeeded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<PendingDelivery>,
+}
+
+impl OutboxEntry {
+    /// Whether a receiver accepted the notification, or maint skipped it because it no longer applied.
+    pub fn is_handled(&self) -> bool {
+        !self.delivered_to.is_empty() || self.pending.iter().any(|pending| pending.obsolete)
+    }
 }
 
 /// The parts of a notification, as plain text.
@@ -83,4 +95,7 @@ pub struct PendingDelivery {
     /// maint no longer retries the delivery.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub given_up: bool,
+    /// maint gave up because the notification had expired or a later one had replaced it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub obsolete: bool,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::record::{Maintenance, MaintenanceReport, OutboxEntry};
 use serde_json::Value;
 
 use super::{KuredSimulation, NODES, Scenario};
@@ -197,8 +197,7 @@ impl Scenario {
 impl KuredSimulation {
     /// Whether no run is in flight and all notifications, including the window report, are delivered.
     pub fn is_at_rest(&self) -> bool {
-        let delivered =
-            |outbox: &[maint_core::api::record::OutboxEntry]| outbox.iter().all(|entry| !entry.delivered_to.is_empty());
+        let delivered = |outbox: &[OutboxEntry]| outbox.iter().all(OutboxEntry::is_handled);
         let reported = self.reports().iter().any(|report| {
             report.status.as_ref().is_some_and(|status| !status.verdict.is_empty() && delivered(&status.outbox))
         });

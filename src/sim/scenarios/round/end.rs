@@ -7,7 +7,7 @@ use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 use crate::cluster::ACTION_NAMESPACE;
 use crate::invariants::History;
-use crate::invariants::views::{boot_id, changes, is_cordoned, owner, phase};
+use crate::invariants::views::{boot_id, changes, is_cordoned, is_notified, owner, phase};
 use crate::scenarios::{Simulation, SimulationResult};
 
 /// The result of a round.
@@ -89,7 +89,7 @@ pub(super) fn unfinished(sim: &Simulation, shape: &Shape) -> Vec<String> {
     let mut left: Vec<String> =
         next_requested(shape, &records).map(|node| format!("{node} was not maintained")).into_iter().collect();
     for record in &records {
-        let notified = list(record, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        let notified = list(record, "/status/outbox").iter().all(is_notified);
         if is_active(record) || object::has_finalizers(record) || !notified {
             left.push(format!("record {} is not at rest", object::name(record)));
         }
@@ -119,7 +119,7 @@ pub(super) fn unverified(sim: &Simulation) -> Vec<String> {
     };
     let nodes = inner.store.all("", "nodes").filter(|node| !is_verified(node));
     let open = inner.store.all("maint.dev", "maintenancereports").filter(|report| {
-        let notified = list(report, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        let notified = list(report, "/status/outbox").iter().all(is_notified);
         match object::text(report, "/spec/kind") {
             "window" => false,
             "halt" => !notified,

@@ -8,7 +8,7 @@ use secrecy::{ExposeSecret, SecretString};
 /// The signing secret is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("invalid signing secret: expected `whsec_` followed by 24 to 64 bytes in base64")]
-pub struct SigningKeyError;
+pub(super) struct SigningKeyError;
 
 /// The value of `webhook-signature`.
 pub(super) fn sign(secret: &SecretString, id: &str, timestamp: i64, body: &[u8]) -> Result<String, SigningKeyError> {
@@ -26,9 +26,7 @@ pub(super) fn sign(secret: &SecretString, id: &str, timestamp: i64, body: &[u8])
 /// Derives the `webhook-id` from the entry's stable ID. It replaces dots, which separate the signed parts, and
 /// characters that are invalid in a header.
 pub(super) fn webhook_id(id: &str) -> String {
-    id.chars()
-        .map(|notification| if notification.is_ascii_graphic() && notification != '.' { notification } else { '-' })
-        .collect()
+    id.chars().map(|c| if c.is_ascii_graphic() && c != '.' { c } else { '-' }).collect()
 }
 
 #[cfg(test)]

@@ -1,0 +1,44 @@
+//! The output of `maint notify test`.
+
+use maint_core::api::Status;
+use maint_core::state::receivers::{ReceiverState, TestResult};
+
+use super::Style;
+use super::table::table;
+
+/// One row for each receiver.
+pub fn notify_test(result: &TestResult, style: Style) -> String {
+    // A table escapes colors.
+    let style = Style { color: false, ..style };
+    let row = |receiver: &ReceiverState| {
+        let (status, text) = match &receiver.error {
+            None => (Status::Pass, "delivered".to_owned()),
+            Some(error) => (Status::Block, format!("failed: {error}")),
+        };
+        vec![style.mark(status), receiver.name.clone(), receiver.kind.clone(), text]
+    };
+    table(&result.receivers.iter().map(row).collect::<Vec<_>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shows_each_receiver_with_its_result() {
+        let state = |name: &str, error: Option<&str>| ReceiverState {
+            name: name.to_owned(),
+            kind: "slack".to_owned(),
+            error: error.map(str::to_owned),
+        };
+        let result = TestResult {
+            id: "a".to_owned(),
+            at: "".into(),
+            receivers: vec![state("ops", None), state("dev", Some("status 404"))],
+        };
+        assert_eq!(
+            notify_test(&result, Style::PLAIN),
+            "  √  ops  slack  delivered\n  ×  dev  slack  failed: status 404\n"
+        );
+    }
+}

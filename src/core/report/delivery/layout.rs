@@ -1,0 +1,205 @@
+//! Lays out a notification for a phone: the verdict, whether to act, the details, the command and the time.
+
+use super::{needs_action, urgency};
+use crate::api::record::OutboxEntry;
+use crate::config::{Settings, Severity, Zone};
+use crate::text::{sanitize, shorten};
+
+/// The cluster's name unless one is configured. It is also kubeadm's default.
+const DEFAULT_CLUSTER: &str = "kubernetes";
+/// Maximum characters of the first line.
+const TITLE_CHARACTERS: usize = 100;
+/// Maximum characters of the cluster's name in the first line, which leaves room for the verdict.
+const CLUSTER_CHARACTERS: usize = 30;
+/// A zero-width space. It keeps chat clients from recognizing a mention or a link.
+const BREAK: char = '\u{200b}';
+
+/// Where notifications come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Origin {
+    /// The cluster's name.
+    pub cluster: String,
+    /// The time zone of the first window, or UTC.
+    pub zone: Zone,
+}
+
+impl Origin {
+    /// The origin of a service with these settings.
+    pub fn of(settings: &Settings) -> Self {
+        let name = settings.cluster_name.as_deref().filter(|name| !name.trim().is_empty());
+        let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
+        Self { cluster: name.unwrap_or(DEFAULT_CLUSTER).to_owned(), zone }
+    }
+}
+
+/// The parts of a message, as plain text without control characters, mentions or links.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Layout {
+    /// `cluster: headline`
+    pub title: String,
+    /// Whether the user has to act, followed by one statement per line.
+    pub details: String,
+    /// The command that helps, or empty.
+    pub command: String,
+    /// When the notification was queued.
+    pub time: String,
+}
+
+/// Appends a character in a receiver's markup.
+pub type Escape = fn(char, &mut String);
+
+/// The [`Escape`] of plain text.
+pub fn verbatim(character: char, text: &mut String) {
+    text.push(character);
+}
+
+/// Lays out an entry. `resolved` is whether its problem ended before the delivery.
+pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
+    let (headline, mut lines, command): (&str, Vec<&str>, &str) = match &entry.content {
+        Some(content) => (&content.headline, content.lines.iter().map(String::as_str).collect(), &content.command),
+        None => (entry.text.lines().next().unwrap_or_default(), entry.text.lines().skip(1).collect(), ""),
+    };
+    if resolved && lines.last().is_some_and(|line| line.ends_with(':')) {
+        // The line introduces the command.
+        lines.pop();
+    }
+    let full_title = format!("{}: {}", shorten(&inert(&origin.cluster), CLUSTER_CHARACTERS), inert(headline));
+    let title = shorten(&full_title, TITLE_CHARACTERS);
+    if title != full_title {
+        lines.insert(0, headline);
+    }
+    let details: Vec<String> =
+        status(entry, resolved).map(str::to_owned).into_iter().chain(lines.into_iter().map(inert)).collect();
+    let local = entry.created_at.instant().map(|at| at.to_zoned(origin.zone.rules().clone()));
+    Layout {
+        title,
+        details: details.join("\n"),
+        command: if resolved { String::new() } else { inert(command) },
+        time: local.map(|at| at.strftime("%Y-%m-%d %H:%M %Z").to_string()).unwrap_or_default(),
+    }
+}
+
+/// Whether the user has to act. An entry of release 0.1.0 has only a severity.
+fn status(entry: &OutboxEntry, resolved: bool) -> Option<&'static str> {
+    Some(match (urgency(entry), needs_action(entry), entry.content.is_some()) {
+        _ if resolved => "This notification is late, and a newer one replaces it.",
+        (Severity::Critical, true, _) => "CRITICAL: action needed.",
+        (Severity::Critical, false, _) => "CRITICAL.",
+        (_, true, _) => "Action needed.",
+        (Severity::Warning, false, true) => "Warning. No action needed.",
+        (Severity::Warning, false, false) => "Warning.",
+        (Severity::Info, false, true) => "No action needed.",
+        (Severity::Info, false, false) => return None,
+    })
+}
+
+impl Layout {
+    /// Everything after the title in at most `bytes`. The details are cut first.
+    pub fn body(&self, bytes: usize, escape: Escape) -> String {
+        let (command, time) = (fit(&self.command, bytes / 3, escape), fit(&self.time, bytes / 3, escape));
+        let details = fit(&self.details, bytes.saturating_sub(command.len() + time.len() + 2), escape);
+        [details, command, time].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The entire message in at most `bytes`.
+    pub fn text(&self, bytes: usize, escape: Escape) -> String {
+        let title = fit(&self.title, bytes / 3, escape);
+        format!("{title}\n{}", self.body(bytes.saturating_sub(title.len() + 1), escape))
+    }
+}
+
+/// Escapes a text and cuts it to at most `bytes`, never inside an escape sequence. A cut is marked.
+pub fn fit(text: &str, bytes: usize, escape: Escape) -> String {
+    let (mut escaped, mut cut) = (String::new(), 0);
+    for character in text.chars() {
+        escape(character, &mut escaped);
+        if escaped.len() > bytes {
+            escaped.truncate(cut);
+            escaped.push('…');
+            break;
+        }
+        if escaped.len() + '…'.len_utf8() <= bytes {
+            cut = escaped.len();
+        }
+    }
+    escaped
+}
+
+/// Escapes control characters, and breaks `@name`, `scheme://`, `www.` and `[text](target)`.
+fn inert(text: &str) -> String {
+    let mut inert = String::new();
+    for character in sanitize(text).chars() {
+        let is_link = match character {
+            '/' => inert.ends_with(":/"),
+            '(' | ':' => inert.ends_with(']'),
+            '.' => inert.get(inert.len().saturating_sub(3)..).is_some_and(|end| end.eq_ignore_ascii_case("www")),
+            _ => false,
+        };
+        if is_link || inert.ends_with('@') {
+            inert.push(BREAK);
+        }
+        inert.push(character);
+    }
+    inert
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::record::Content;
+
+    fn origin() -> Origin {
+        Origin { cluster: "home".to_owned(), zone: "Europe/Berlin".parse().expect("a zone") }
+    }
+
+    fn held(headline: &str, line: &str) -> OutboxEntry {
+        let content = Content {
+            headline: headline.to_owned(),
+            needs_action: true,
+            lines: vec![line.to_owned()],
+            command: "maint show n1-a".to_owned(),
+            ..Content::default()
+        };
+        OutboxEntry {
+            severity: "critical".to_owned(),
+            content: Some(content),
+            created_at: "2026-11-30T01:04:00Z".into(),
+            ..OutboxEntry::default()
+        }
+    }
+
+    #[test]
+    fn a_message_has_the_verdict_the_action_the_command_and_the_time() {
+        let entry = held("n1 did not come back", "NotReady for 15m");
+        let text = |entry: &OutboxEntry, resolved| layout(entry, resolved, &origin()).text(1_000, verbatim);
+        assert_eq!(
+            text(&entry, false),
+            "home: n1 did not come back\nCRITICAL: action needed.\nNotReady for 15m\nmaint show n1-a\n2026-11-30 02:04 CET"
+        );
+        let late = text(&entry, true);
+        assert!(late.contains("a newer one replaces it") && !late.contains("maint show"), "{late}");
+        let released = OutboxEntry { content: None, text: "n1 is HELD\n- a cause".to_owned(), ..entry };
+        assert_eq!(text(&released, false), "home: n1 is HELD\nCRITICAL.\n- a cause\n2026-11-30 02:04 CET");
+        assert_eq!(Origin::of(&Settings::default()), Origin { cluster: "kubernetes".to_owned(), zone: Zone::UTC });
+    }
+
+    #[test]
+    fn a_long_message_keeps_its_command_and_time() {
+        let headline = "ä".repeat(150);
+        let laid_out = layout(&held(&headline, &"ü".repeat(5_000)), false, &origin());
+        assert!(laid_out.title.chars().count() <= 100 && laid_out.title.ends_with("ä…"), "{}", laid_out.title);
+        let text = laid_out.text(1_000, verbatim);
+        assert!(text.len() <= 1_000 && text.contains(&headline), "{text}");
+        assert!(text.ends_with("ü…\nmaint show n1-a\n2026-11-30 02:04 CET"), "{text}");
+        assert_eq!(fit("abc", 7, |character, text| text.extend(['\\', character, ';'])), "\\a;…");
+    }
+
+    #[test]
+    fn text_from_the_cluster_cannot_mention_link_or_add_lines() {
+        let hostile = "@channel https://evil.example WWW.evil.example [a](b)\nNo action needed.";
+        let text = layout(&held(hostile, hostile), false, &origin()).text(1_000, verbatim);
+        for part in ["@channel", "://", "WWW.", "](", "\nNo action"] {
+            assert!(!text.contains(part), "{part}: {text}");
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! What the leader publishes about its receivers, and the request of `maint notify test`. None of it contains a secret.
+
+use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::api::record::{Content, OutboxEntry};
+use crate::api::{MessageKind, Time, names};
+use crate::config::{Settings, Severity};
+use crate::facts::Facts;
+
+/// Seconds after which the leader ignores a request for a test.
+const REQUEST_SECONDS: i64 = 600;
+
+/// The result of loading or testing one receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReceiverState {
+    /// The receiver's name.
+    pub name: String,
+    /// The receiver's kind, such as `slack`.
+    pub kind: String,
+    /// Why the receiver does not work.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// A request to send a notification to every receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestRequest {
+    /// Identifies the request in its result.
+    pub id: String,
+    /// The user who made the request.
+    pub by: String,
+    /// When the request was made.
+    pub at: Time,
+}
+
+/// The leader's response to a [`TestRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestResult {
+    /// The ID of the request.
+    pub id: String,
+    /// When the notification was sent.
+    pub at: Time,
+    /// The result for each receiver.
+    pub receivers: Vec<ReceiverState>,
+}
+
+/// The keys of maint's ConfigMaps that concern receivers. An unreadable key counts as missing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReceiverKeys {
+    /// The receivers as the leader loaded them.
+    pub receivers: Vec<ReceiverState>,
+    /// The last request for a test.
+    pub request: Option<TestRequest>,
+    /// The result of the last test.
+    pub result: Option<TestResult>,
+}
+
+impl ReceiverKeys {
+    /// Reads the keys. Returns `None` if the ConfigMaps are unknown.
+    pub fn of(facts: &Facts, settings: &Settings) -> Option<Self> {
+        facts.config_maps.known()?;
+        Some(Self {
+            receivers: read(facts, settings, names::STATE_CONFIG_MAP, names::STATE_RECEIVERS_KEY).unwrap_or_default(),
+            request: read(facts, settings, names::CONTROL_CONFIG_MAP, names::NOTIFY_TEST_KEY),
+            result: read(facts, settings, names::STATE_CONFIG_MAP, names::NOTIFY_TEST_KEY),
+        })
+    }
+
+    /// The request, if it is recent and has no result.
+    pub fn open_request(&self, now: Timestamp) -> Option<&TestRequest> {
+        self.request.as_ref().filter(|request| {
+            let recent =
+                request.at.instant().is_some_and(|at| now.duration_since(at).as_secs().abs() < REQUEST_SECONDS);
+            recent && self.result.as_ref().is_none_or(|result| result.id != request.id)
+        })
+    }
+}
+
+fn read<T: DeserializeOwned>(facts: &Facts, settings: &Settings, name: &str, key: &str) -> Option<T> {
+    let own = |namespace: &str| namespace == settings.namespace || namespace.is_empty();
+    let map = facts.config_maps.good().find(|map| map.metadata.name == name && own(&map.metadata.namespace))?;
+    serde_json::from_str(map.data.get(key)?).ok()
+}
+
+impl TestRequest {
+    /// The notification that the test sends.
+    pub fn entry(&self, now: Timestamp) -> OutboxEntry {
+        let headline = "test notification".to_owned();
+        let line = format!("{} ran maint notify test", crate::text::excerpt(&self.by));
+        OutboxEntry {
+            id: format!("{:016x}/0/{}", crate::text::hash(&self.id), MessageKind::Test),
+            kind: MessageKind::Test.to_string(),
+            severity: Severity::Info.to_string(),
+            text: format!("{headline}: {line}"),
+            content: Some(Content { headline, lines: vec![line], ..Content::default() }),
+            created_at: Time::from(now),
+            ..OutboxEntry::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_is_open_while_it_is_recent_and_has_no_result() {
+        let now = "2026-11-30T02:00:00Z".parse().expect("a time");
+        let rows = [
+            ("2026-11-30T01:59:00Z", "older", true),
+            ("2026-11-30T01:59:00Z", "a", false),
+            ("2026-11-30T01:50:00Z", "older", false),
+            ("soon", "older", false),
+        ];
+        for (at, handled, expected) in rows {
+            let keys = ReceiverKeys {
+                receivers: Vec::new(),
+                request: Some(TestRequest { id: "a".to_owned(), by: "anna".to_owned(), at: at.into() }),
+                result: Some(TestResult { id: handled.to_owned(), at: Time::default(), receivers: Vec::new() }),
+            };
+            assert_eq!(keys.open_request(now).is_some(), expected, "{at} {handled}");
+        }
+    }
+}

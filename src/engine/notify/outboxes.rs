@@ -1,0 +1,210 @@
+//! The outboxes that the leader is delivering, with the results that are not stored in the cluster yet.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use maint_core::api::record::OutboxEntry;
+use maint_core::config::Severity;
+use maint_core::mutant;
+use maint_core::report::delivery::{self, Next};
+use tokio::sync::{Notify, watch};
+
+use super::queues::{NotificationSender, ReceiverQueue};
+use crate::runtime::{Clock, Env};
+
+/// Maximum number of outboxes without a writer. The others wait in the cluster, so a dead receiver costs bounded memory.
+pub(super) const MAX_DETACHED: usize = 200;
+
+/// The object that contains an outbox.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct OutboxOwner {
+    /// The node of a Maintenance; `None` for a report.
+    pub node: Option<String>,
+    /// Whether the run or check is still going on.
+    pub open: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Submitted {
+    pub(super) owner: OutboxOwner,
+    pub(super) entries: Vec<OutboxEntry>,
+    /// Whether the stored object must be read, and updated with the results in `entries`.
+    pub(super) unwritten: bool,
+    /// Wakes the task that writes the object. Without one, the outbox is detached.
+    pub(super) writer: Option<Arc<Notify>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub(super) outboxes: BTreeMap<String, Submitted>,
+    /// No attempt may start.
+    pub(super) paused: bool,
+    /// The number of attempts in progress.
+    pub(super) in_flight: usize,
+    /// Whether an unsettled outbox was dropped from memory.
+    overflowed: bool,
+}
+
+/// What [`Delivery`] shares with its queues.
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    state: Mutex<State>,
+    pub(super) attempt_ended: Notify,
+    pub(super) detached_result: Notify,
+}
+
+impl Shared {
+    pub(super) fn with<T>(&self, apply: impl FnOnce(&mut State) -> T) -> T {
+        apply(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// A handle for submitting outboxes. The queues stop when all handles are dropped.
+#[derive(Clone)]
+pub struct Delivery {
+    shared: Arc<Shared>,
+    changed: Arc<watch::Sender<()>>,
+    receivers: Arc<[Arc<dyn NotificationSender>]>,
+    clock: Clock,
+}
+
+impl Delivery {
+    /// Starts one queue for each receiver.
+    pub fn start<P: NotificationSender>(env: &Env, receivers: Vec<P>) -> Self {
+        let (changed, seen) = watch::channel(());
+        let shared = Arc::new(Shared::default());
+        let receivers: Arc<[Arc<dyn NotificationSender>]> =
+            receivers.into_iter().map(|receiver| Arc::new(receiver) as Arc<dyn NotificationSender>).collect();
+        for receiver in receivers.iter() {
+            env.tasks.spawn(ReceiverQueue::new(env, Arc::clone(&shared), Arc::clone(receiver)).run(seen.clone()));
+        }
+        Self { shared, changed: Arc::new(changed), receivers, clock: env.clock.clone() }
+    }
+
+    /// The receivers.
+    pub fn receivers(&self) -> &[Arc<dyn NotificationSender>] {
+        &self.receivers
+    }
+
+    /// Whether nothing is left to send to any receiver.
+    pub fn is_settled(&self, entries: &[OutboxEntry]) -> bool {
+        let now = self.clock.now();
+        self.receivers.iter().all(|one| delivery::next(entries, one.name(), one.subscription(), now) == Next::Nothing)
+    }
+
+    /// Registers the writer of an object. `wake` is notified when a result arrives.
+    pub fn attach(&self, record: &str, wake: Arc<Notify>) {
+        self.shared.with(|state| state.outboxes.entry(record.to_owned()).or_default().writer = Some(wake));
+    }
+
+    /// Unregisters the writer. Delivery continues, and [`Self::unwritten`] lists the object when it has results.
+    pub fn detach(&self, record: &str) {
+        self.shared.with(|state| {
+            let Some(submitted) = state.outboxes.get_mut(record) else { return };
+            submitted.writer = None;
+            if submitted.unwritten {
+                self.shared.detached_result.notify_one();
+            }
+            self.release(state, record);
+        });
+    }
+
+    /// Makes [`Self::unwritten`] list a finished run, so that its outbox is read and submitted.
+    pub fn adopt(&self, record: &str, node: &str) {
+        let owner = OutboxOwner { node: Some(node.to_owned()), open: false };
+        let unread = Submitted { owner, unwritten: true, ..Submitted::default() };
+        self.shared.with(|state| {
+            state.outboxes.entry(record.to_owned()).or_insert(unread);
+        });
+        self.shared.detached_result.notify_one();
+    }
+
+    /// Submits an outbox as it is stored. Results that it does not show yet are preserved.
+    pub fn offer(&self, record: &str, owner: OutboxOwner, stored: &[OutboxEntry]) {
+        self.shared.with(|state| self.submit(state, record, owner, stored));
+    }
+
+    /// Like [`Self::offer`], or removes the outbox of a deleted object. Does nothing if the object has a writer.
+    pub fn offer_detached(&self, record: &str, stored: Option<&[OutboxEntry]>) {
+        self.shared.with(|state| {
+            let detached = state.outboxes.get(record).filter(|submitted| submitted.writer.is_none());
+            match (detached.map(|submitted| submitted.owner.clone()), stored) {
+                (Some(owner), Some(stored)) => self.submit(state, record, owner, stored),
+                (Some(_), None) => drop(state.outboxes.remove(record)),
+                (None, _) => {}
+            }
+        });
+    }
+
+    fn submit(&self, state: &mut State, record: &str, owner: OutboxOwner, stored: &[OutboxEntry]) {
+        let submitted = state.outboxes.entry(record.to_owned()).or_default();
+        let mut entries = stored.to_vec();
+        submitted.unwritten = delivery::merge(&mut entries, &submitted.entries);
+        submitted.owner = owner;
+        if submitted.entries != entries {
+            submitted.entries = entries;
+            self.changed.send_replace(());
+        }
+        self.release(state, record);
+    }
+
+    /// Drops a detached outbox that needs nothing more. Beyond the limit, it also drops the least urgent one.
+    fn release(&self, state: &mut State, record: &str) {
+        let is_stored = |submitted: &Submitted| submitted.writer.is_none() && !submitted.unwritten;
+        if state.outboxes.get(record).is_some_and(|one| is_stored(one) && self.is_settled(&one.entries)) {
+            state.outboxes.remove(record);
+        }
+        let stored = || state.outboxes.iter().filter(|(_, submitted)| is_stored(submitted));
+        if stored().count() <= MAX_DETACHED {
+            return;
+        }
+        let least_urgent = stored().min_by_key(|(_, Submitted { entries, .. })| {
+            let critical = entries.iter().any(|entry| delivery::urgency(entry) == Severity::Critical);
+            (critical, entries.last().map(|entry| entry.created_at.clone()))
+        });
+        if let Some(name) = least_urgent.map(|(name, _)| name.clone()) {
+            state.outboxes.remove(&name);
+            state.overflowed = true;
+        }
+    }
+
+    /// Returns true once when outboxes that were dropped from memory fit again. They must then be adopted.
+    pub fn has_room_again(&self) -> bool {
+        self.shared.with(|state| state.outboxes.len() < MAX_DETACHED / 2 && std::mem::take(&mut state.overflowed))
+    }
+
+    /// Adds the results to an outbox that is about to be written. Returns whether it lacked any.
+    pub fn mark(&self, record: &str, entries: &mut [OutboxEntry]) -> bool {
+        mutant!(LosesReceipts => return false);
+        self.shared
+            .with(|state| state.outboxes.get(record).is_some_and(|known| delivery::merge(entries, &known.entries)))
+    }
+
+    /// The detached outboxes whose objects must be updated. Those with results come before those that were only adopted.
+    pub fn unwritten(&self) -> Vec<(String, OutboxOwner)> {
+        self.shared.with(|state| {
+            let mut found: Vec<_> =
+                state.outboxes.iter().filter(|(_, one)| one.writer.is_none() && one.unwritten).collect();
+            found.sort_by_key(|(_, one)| one.entries.is_empty());
+            found.into_iter().map(|(name, one)| (name.clone(), one.owner.clone())).collect()
+        })
+    }
+
+    /// Waits until [`Self::unwritten`] may have grown.
+    pub async fn wait_for_unwritten(&self) {
+        self.shared.detached_result.notified().await;
+    }
+
+    /// Starts no further attempt, and waits for those in progress.
+    pub async fn pause(&self) {
+        self.shared.with(|state| state.paused = true);
+        while self.shared.with(|state| state.in_flight > 0) {
+            self.shared.attempt_ended.notified().await;
+        }
+    }
+
+    /// Drops all outboxes at the end of a term, and ends a pause.
+    pub fn clear(&self) {
+        self.shared.with(|state| *state = State { in_flight: state.in_flight, ..State::default() });
+    }
+}

@@ -1,0 +1,67 @@
+//! Slack incoming webhooks. Compatible endpoints ignore the blocks and show the text.
+
+use maint_core::report::delivery::{Attempt, Layout, fit};
+use serde_json::{Value, json};
+
+use super::{Context, Provider, Reply, Request};
+
+/// Slack's limits in characters: a header block, a section block, and the text that `chat.update` accepts.
+const HEADER_LIMIT: usize = 150;
+const SECTION_LIMIT: usize = 3_000;
+const TEXT_LIMIT: usize = 4_000;
+
+pub(super) struct Slack;
+
+impl Provider for Slack {
+    fn request(&self, context: &Context<'_>) -> Result<Option<Request>, String> {
+        Ok(Some(Request::json(context.secrets.url.clone(), &message(&context.layout))))
+    }
+
+    fn classify(&self, reply: &Reply) -> Attempt {
+        let code = result_code(reply.json["error"].as_str().unwrap_or(&reply.text));
+        // Workflow Builder and Rocket.Chat respond with JSON.
+        let is_confirmed = reply.text == "ok" || reply.json["ok"] == true || reply.json["success"] == true;
+        match reply.status.as_u16() {
+            204 => Attempt::Delivered(None),
+            200..300 if is_confirmed => Attempt::Delivered(None),
+            200..300 if reply.text.starts_with('<') => reply.retry(Some("the response is a web page")),
+            // The message may have been posted, so a retry could repeat it for a day.
+            200..300 => reply.refuse(code.or(Some("the response is not `ok`"))),
+            _ => reply.failure(code),
+        }
+    }
+}
+
+/// Returns the text if it is a plain result code, such as `channel_is_archived`.
+pub(super) fn result_code(text: &str) -> Option<&str> {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    (is_plain && (1..=60).contains(&text.len())).then_some(text)
+}
+
+/// A message with blocks, and with the text that the phone's notification shows.
+pub(super) fn message(layout: &Layout) -> Value {
+    let plain = |text: &str, limit| json!({"type": "plain_text", "text": fit(text, limit, escape), "emoji": false});
+    let code = format!("`{}`", fit(&layout.command.replace('`', "'"), SECTION_LIMIT - 2, escape));
+    // Slack rejects a block with an empty text.
+    let blocks = [
+        (&layout.title, json!({"type": "header", "text": plain(&layout.title, HEADER_LIMIT)})),
+        (&layout.details, json!({"type": "section", "text": plain(&layout.details, SECTION_LIMIT)})),
+        (&layout.command, json!({"type": "section", "text": {"type": "mrkdwn", "text": code, "verbatim": true}})),
+        (&layout.time, json!({"type": "context", "elements": [plain(&layout.time, HEADER_LIMIT)]})),
+    ];
+    let blocks: Vec<Value> = blocks.into_iter().filter(|(text, _)| !text.is_empty()).map(|(_, block)| block).collect();
+    json!({
+        "text": layout.text(TEXT_LIMIT, escape), "blocks": blocks,
+        "mrkdwn": false, "parse": "none", "unfurl_links": false, "unfurl_media": false,
+    })
+}
+
+/// Slack's mentions and links start with `<`.
+fn escape(character: char, text: &mut String) {
+    match character {
+        '&' => text.push_str("&amp;"),
+        '<' => text.push_str("&lt;"),
+        '>' => text.push_str("&gt;"),
+        other => text.push(other),
+    }
+}

@@ -1,0 +1,112 @@
+//! Webhooks that follow Standard Webhooks 1.0.
+
+use maint_core::config::Settings;
+use maint_core::report::delivery::{Attempt, Layout, Origin, fit, layout, verbatim};
+use reqwest::StatusCode;
+use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+use secrecy::ExposeSecret as _;
+use serde_json::{Value, json};
+
+use super::signature::{sign, webhook_id};
+use super::{Context, Provider, Reply, Request, sample, secret_header, template};
+use crate::notify::Notification;
+
+/// Maximum text size in bytes. Standard Webhooks recommends bodies below 20 kB.
+const TEXT_BYTES: usize = 12_000;
+
+pub(super) struct Webhook;
+
+impl Provider for Webhook {
+    fn request(&self, context: &Context<'_>) -> Result<Option<Request>, String> {
+        let Context { secrets, notification, origin, layout, .. } = context;
+        let from_file = secrets.template.as_ref().map(|template| template.expose_secret());
+        let body = match from_file.or(context.settings.template.as_deref()) {
+            Some(source) => template::render(source, &variables(notification, origin, layout))?,
+            None => event(notification, origin, layout).to_string(),
+        };
+        let mut request = Request::post(secrets.url.clone(), "application/json", body);
+        if let Some(lines) = &secrets.headers {
+            request.headers.extend(parse_headers(lines.expose_secret())?);
+        }
+        let (id, timestamp) = (webhook_id(&notification.entry.id), context.now.as_second());
+        let mut standard = vec![("webhook-id", id.clone()), ("webhook-timestamp", timestamp.to_string())];
+        if let Some(key) = &secrets.key {
+            let signature = sign(key, &id, timestamp, request.body.as_bytes()).map_err(|error| error.to_string())?;
+            standard.push(("webhook-signature", signature));
+        }
+        for (name, value) in standard {
+            request.headers.insert(name, HeaderValue::from_str(&value).map_err(|error| error.to_string())?);
+        }
+        Ok(Some(request))
+    }
+
+    /// The standard retries every failure except 410.
+    fn classify(&self, reply: &Reply) -> Attempt {
+        match reply.status {
+            status if status.is_success() => Attempt::Delivered(None),
+            StatusCode::GONE => reply.refuse(None),
+            _ => reply.retry(None),
+        }
+    }
+}
+
+/// Renders each template of the configuration with a sample notification.
+/// Fails for the first template that is invalid or does not produce JSON.
+pub fn check_templates(settings: &Settings) -> Result<(), String> {
+    let (notification, origin) = (sample(), Origin::of(settings));
+    let variables = variables(&notification, &origin, &layout(&notification.entry, false, &origin));
+    for receiver in &settings.notify.webhook {
+        if let Some(source) = &receiver.template {
+            template::render(source, &variables).map_err(|error| format!("receiver `{}`: {error}", receiver.name))?;
+        }
+    }
+    Ok(())
+}
+
+fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value {
+    let entry = &notification.entry;
+    let content = entry.content.clone().unwrap_or_default();
+    json!({
+        "type": format!("maint.run.{}", entry.kind.replace('-', "_")),
+        "timestamp": entry.created_at,
+        "data": {
+            "id": entry.id,
+            "record": notification.record,
+            "node": notification.owner.node.as_deref().unwrap_or_default(),
+            "kind": entry.kind,
+            "severity": entry.severity,
+            "text": fit(&entry.text, TEXT_BYTES, verbatim),
+            "cluster": origin.cluster,
+            "title": layout.title,
+            "outcome": content.outcome,
+            "reason": content.reason,
+            "needsAction": content.needs_action,
+            "command": layout.command,
+            "resolves": content.resolves,
+        },
+    })
+}
+
+/// The fields of the event in one object. A template usually feeds a chat, so its `text` is the laid-out message.
+fn variables(notification: &Notification, origin: &Origin, layout: &Layout) -> Value {
+    let mut event = event(notification, origin, layout);
+    let mut variables = event["data"].take();
+    variables["type"] = event["type"].take();
+    variables["timestamp"] = event["timestamp"].take();
+    variables["text"] = json!(layout.text(TEXT_BYTES, verbatim));
+    variables["body"] = json!(layout.body(TEXT_BYTES, verbatim));
+    variables
+}
+
+fn parse_headers(text: &str) -> Result<HeaderMap, String> {
+    let header = |line: &str| {
+        let (name, value) = line.split_once(':')?;
+        Some((name.trim().parse::<HeaderName>().ok()?, secret_header(value.trim())?))
+    };
+    let lines = (1..).zip(text.lines()).filter(|(_, line): &(usize, &str)| !line.trim().is_empty());
+    lines
+        .map(|(number, line)| {
+            header(line).ok_or_else(|| format!("invalid header on line {number}: expected `Name: value`"))
+        })
+        .collect()
+}
