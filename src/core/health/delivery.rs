@@ -1,7 +1,7 @@
-//! Notifications that did not arrive.
+//! Notifications that did not arrive, and receivers that the leader cannot load.
 //!
 //! A critical notification that no receiver accepted counts while its run or check is unresolved, and for a day after
-//! the last attempt. Any other failure counts for a day, or until its receiver accepts a later notification.
+//! the last attempt. Any other failure counts for a day, or until its receiver accepts a later notification or a test.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,33 @@ use super::{DAY, HealthInput, Level, MINUTE, Problem, ProblemKind};
 use crate::api::record::{OutboxEntry, PendingDelivery};
 use crate::api::{NextStep, Verdict};
 use crate::monitor::{is_monitor_report, verdict_of};
+use crate::state::receivers::{ReceiverKeys, ReceiverState, TestResult};
 use crate::text::count;
 
 /// How long a new notification may take, including its first two retries.
 const GRACE_SECONDS: i64 = MINUTE;
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    let keys = ReceiverKeys::of(input.facts, input.settings);
+    let mut problems: Vec<Problem> = keys.as_ref().and_then(|keys| unloadable(&keys.receivers)).into_iter().collect();
+    problems.extend(undelivered(input, keys.as_ref().and_then(|keys| keys.result.as_ref())));
+    problems
+}
+
+fn next() -> NextStep {
+    NextStep::required("Fix the receiver, then test it", "maint notify test")
+}
+
+fn unloadable(receivers: &[ReceiverState]) -> Option<Problem> {
+    let describe = |receiver: &ReceiverState| Some(format!("{}: {}", receiver.name, receiver.error.as_ref()?));
+    let details: Vec<String> = receivers.iter().filter_map(describe).collect();
+    let level = if details.len() == receivers.len() { Level::Broken } else { Level::Warning };
+    let summary = format!("CANNOT NOTIFY: the leader cannot load {}", count(details.len(), "receiver"));
+    (!details.is_empty())
+        .then(|| Problem { details, ..Problem::new(ProblemKind::NotDelivered, level, summary, next()) })
+}
+
+fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Problem> {
     // Each notification, and whether its subject is unresolved.
     let mut entries: Vec<(&OutboxEntry, bool)> = Vec::new();
     for record in input.records {
@@ -26,8 +47,13 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         entries.extend(report.status.iter().flat_map(|status| &status.outbox).map(|entry| (entry, is_open)));
     }
     entries.sort_by_cached_key(|(entry, _)| entry.created_at.instant());
-    let is_recent =
-        |pending: &PendingDelivery| pending.attempts > 0 && !input.is_older(pending.last_attempt_at.instant(), DAY);
+    let is_recent = |pending: &PendingDelivery| {
+        pending.attempts > 0 && !pending.obsolete && !input.is_older(pending.last_attempt_at.instant(), DAY)
+    };
+    let passed_test = |pending: &PendingDelivery| {
+        let later = test.filter(|test| test.at.instant() > pending.last_attempt_at.instant());
+        later.iter().flat_map(|test| &test.receivers).any(|one| one.name == pending.receiver && one.error.is_none())
+    };
     let mut lost = Vec::new();
     let mut failing: BTreeMap<&str, &OutboxEntry> = BTreeMap::new();
     for (entry, is_open) in entries {
@@ -38,12 +64,16 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
             continue;
         }
         let failed: Vec<&PendingDelivery> = entry.pending.iter().filter(|pending| is_recent(pending)).collect();
-        if entry.severity == "critical" && entry.delivered_to.is_empty() && (is_open || !failed.is_empty()) {
+        if entry.severity == "critical" && !entry.is_handled() && (is_open || !failed.is_empty()) {
             lost.push(entry);
         }
-        failing.extend(failed.into_iter().map(|pending| (pending.receiver.as_str(), entry)));
+        failing.extend(
+            failed
+                .into_iter()
+                .filter(|pending| !passed_test(pending))
+                .map(|pending| (pending.receiver.as_str(), entry)),
+        );
     }
-    let next = || NextStep::required("Fix the receiver, then test it", "maint notify test");
     if let Some(first) = lost.first() {
         let summary = format!("NOT DELIVERED: {}", count(lost.len(), "critical notification"));
         // A receiver gets a run's notifications in order, so the error may be that of an earlier one.

@@ -79,6 +79,24 @@ impl Cluster {
         }]);
     }
 
+    /// Sets one key of `maint-state`.
+    fn publish(&mut self, key: &str, document: &Value) {
+        let data = json!({key: document.to_string()});
+        self.config_maps.push(json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": data}));
+    }
+
+    fn tested(&mut self, age: i64) {
+        self.publish(
+            "notify-test",
+            &json!({"id": "a", "at": ago(age), "receivers": [{"name": "ops", "kind": "slack"}]}),
+        );
+    }
+
+    fn loaded(&mut self, errors: &[Option<&str>]) {
+        let receivers = errors.iter().map(|error| json!({"name": "ops", "kind": "slack", "error": error})).collect();
+        self.publish("receivers", &receivers);
+    }
+
     fn lock(&mut self, holder: &str, age: i64) {
         self.set_lock(&json!({"nodeID": holder, "created": ago(age), "TTL": 0}).to_string());
     }
@@ -260,6 +278,12 @@ fn an_undelivered_notification_counts_for_a_day() {
         ("last tried over a day ago", |c| c.notified("critical", DAY + 1, &[]), ""),
         ("and its run goes on", |c| { c.notified("critical", DAY + 1, &[]); c.records[0]["status"]["phase"] = json!("Settling"); }, LOST),
         ("another receiver has it", |c| c.notified("critical", HOUR, &["pager"]), FAILING),
+        ("replaced by its reminder", |c| { c.notified("critical", HOUR, &[]); c.records[0]["status"]["outbox"][0]["pending"][0]["obsolete"] = json!(true); }, ""),
+        ("a later test passed", |c| { c.notified("info", HOUR, &[]); c.tested(5); }, ""),
+        ("an earlier test passed", |c| { c.notified("info", HOUR, &[]); c.tested(DAY); }, FAILING),
+        ("all receivers load", |c| c.loaded(&[None]), ""),
+        ("one does not load", |c| c.loaded(&[None, Some("no file")]), FAILING),
+        ("none loads", |c| c.loaded(&[Some("no file")]), LOST),
         ("not critical", |c| c.notified("info", HOUR, &[]), FAILING),
         ("the receiver works again", |c| { c.notified("info", HOUR, &[]); c.notified("info", 5, &["ops"]); }, ""),
     ]);
