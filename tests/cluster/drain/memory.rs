@@ -10,7 +10,7 @@ use super::cpu;
 use super::filler::Filler;
 use super::limit::median;
 use super::profile::profile;
-use super::sides::{Side, drain, service};
+use super::sides::{Side, drain, service, start_service};
 use super::workload::Workload;
 use crate::harness::Cluster;
 use crate::harness::maint::Maint;
@@ -45,10 +45,10 @@ pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Repeats a small drain and checks that memory use does not grow.
+/// Repeats a small drain while a receiver is down, and checks that memory use does not grow.
 pub async fn growth(cluster: Arc<Cluster>) -> Result<()> {
     let cell = Cell { pods: 30, seconds: "0.2", budgets: Budgets::None, rounds: DRAINS, guarded: true };
-    let maint = service(&cluster).await?;
+    let maint = start_service(&cluster, true).await?;
     let workload = Workload::create(&cluster, cell).await?;
     let id = leader_id(&maint).await?;
     let mut sizes = Vec::new();

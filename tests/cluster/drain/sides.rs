@@ -89,10 +89,16 @@ fn is_within(entry: &Entry, from: f64, until: f64) -> bool {
 
 /// Starts the service with two replicas. Both sides use API server 1.
 pub async fn service(cluster: &Arc<Cluster>) -> Result<Maint> {
+    start_service(cluster, false).await
+}
+
+/// Like [`service`], optionally with a receiver that is down. Its retries add writes to later measurements.
+pub async fn start_service(cluster: &Arc<Cluster>, dead_receiver: bool) -> Result<Maint> {
     let scope = format!("[scopes.{SCOPE}]\nstrategy = \"drain\"\nreboots = false\n{UNGUARDED}");
     let mut maint = Maint::install_with(cluster, &RUN, &scope).await?;
-    // Otherwise every run would keep retrying its notifications and distort later measurements.
-    maint.drop_dead_receiver(&scope)?;
+    if !dead_receiver {
+        maint.drop_dead_receiver(&scope)?;
+    }
     maint.start(REPLICAS[0], 1)?;
     maint.wait_leader(REPLICAS[0]).await?;
     maint.start(REPLICAS[1], 3)?;

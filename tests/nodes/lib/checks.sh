@@ -29,11 +29,14 @@ run_has() {
 }
 wait_for_phase() { wait_until 420 run_has "$1" ".phase == \"$2\""; }
 
-# notified PATTERN: Slack has received such a message during this case.
-notified() {
-  tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl" | jq -r 'select(.path == "/slack").body.text | gsub("\n"; " ")' |
-    grep -E "$1"
-}
+# The requests that the receivers got during this case.
+notifications() { tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl"; }
+
+# notified PATTERN: Slack has received such a message during this case. Its lines are joined.
+notified() { notifications | jq -r 'select(.path == "/slack").body.text | gsub("\n"; " ")' | grep -E "$1"; }
+
+# bot_has JQ_CONDITION: about the list of requests that the Slack bot sent during this case.
+bot_has() { notifications | jq -es "map(select(.path | startswith(\"/bot/\"))) | $1"; }
 
 cordoned_nodes() { kubectl get nodes --field-selector spec.unschedulable=true -o name; }
 is_clear() { maint check && kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=5s && nothing_is_left; }

@@ -8,3 +8,4 @@ access:
 secrets:
   slack-url: https://10.88.0.254:8443/slack
   webhook-url: https://10.88.0.254:8443/webhook
+  slack-token: xoxb-test
