@@ -277,7 +277,8 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
             (Shape::ServerDown, Some(path)) => format!("{}, ", path.server.address),
             _ => String::new(),
         };
-        let message = format!("{} ({at}{detail}){}; {}{new}", problem.what, misrouted(&members), problem.advice);
+        // The raw error is long, so the remedy comes before it.
+        let message = format!("{}{}; {}{new} ({at}{detail})", problem.what, misrouted(&members), problem.advice);
         add_problem(draft, Status::Block, problem.reason, &message, &members);
     }
 }

@@ -74,7 +74,7 @@ fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
     let observe_only = input.settings.mode == Mode::Observe && input.run.is_none();
     let status = if observe_only { Status::Warn } else { Status::Block };
     let message = "no window is configured, so no unattended run can start".to_owned();
-    let evidence = Evidence::new(SETTINGS, "windows", "none", "at least one [[windows]]");
+    let evidence = Evidence::new(SETTINGS, "[[windows]]", "missing", "at least one entry");
     draft.add(status, Reason::NoWindowConfigured, message, None, vec![evidence]);
     String::new()
 }
@@ -114,7 +114,7 @@ fn report_closed(draft: &mut Draft<'_>, closed: &Closed) {
     });
     let message = format!("no window is open{last}; {opens}");
     let since = closed.last.as_ref().map(|last| last.ends_at);
-    let evidence = Evidence::new(SETTINGS, "windows", "closed", "open");
+    let evidence = Evidence::new(SETTINGS, "window", "closed", "open");
     draft.add(Status::Block, Reason::OutsideWindow, message, since, vec![evidence]);
     match &closed.next {
         Some(next) => draft.set_self_resolving(SelfResolving::Yes, Some(next.starts_at)),

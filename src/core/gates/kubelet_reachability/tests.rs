@@ -120,7 +120,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "API server worker1 has no session to worker3's agent (broken: error dialing",
+            "API server worker1 has no session to worker3's agent; all other paths work; try",
         ),
         (
             "names the likely cause",
@@ -143,7 +143,7 @@ fn start() {
             },
             Block,
             KubeletUnreachable,
-            "API server worker1 has no session to worker3's agent (broken: no tunnel (HTTP 500: xxx",
+            "xxx code 502: 502 Bad Gateway))",
         ),
         (
             "a server that started late",
@@ -174,7 +174,7 @@ fn start() {
             },
             Block,
             KubeletUnreachable,
-            "only the API server on worker3 can open a connection to its kubelet (broken: proxy error from 127.0.0.1:9345",
+            "only the API server on worker3 can open a connection to its kubelet; all other paths work",
         ),
         (
             "the older error for a missing session",
@@ -214,7 +214,7 @@ fn start() {
             UNCHANGED,
             Block,
             APIServerUnreachable,
-            "API server worker1 does not respond, so no kubelet is reachable through it (worker1:6443, server-down: connection refused); restore the API server; maint does not fix this automatically",
+            "API server worker1 does not respond, so no kubelet is reachable through it; restore the API server; maint does not fix this automatically (worker1:6443, server-down: connection refused)",
         ),
         (
             "an unhealthy kubelet",
@@ -222,7 +222,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnhealthy,
-            "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does not report healthy (unhealthy: 500 [-]syncloop failed)",
+            "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does not report healthy; check the kubelet on worker3; maint does not fix this automatically (unhealthy: 500 [-]syncloop failed)",
         ),
         (
             "an inconclusive response",
@@ -246,7 +246,7 @@ fn start() {
             UNCHANGED,
             Block,
             KubeletUnreachable,
-            "maint does not fix this automatically; and 1 more",
+            "); and 1 more",
         ),
     ];
     check(Moment::Start, &rows);

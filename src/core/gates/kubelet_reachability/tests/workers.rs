@@ -58,7 +58,7 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Block,
             KubeletUnreachable,
-            "maint does not fix this automatically; and 2 more",
+            "); and 2 more",
         ),
         (
             "a control-plane node, strictly",
