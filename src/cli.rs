@@ -18,6 +18,7 @@ mod interrupt;
 mod live;
 mod logging;
 mod output;
+mod page;
 mod request;
 mod sim;
 mod terminal;

@@ -84,6 +84,9 @@ spec:
           ports:
             - name: http
               containerPort: 8080
+            # The status page listens on loopback, for `kubectl port-forward`.
+            - name: page
+              containerPort: 8081
           startupProbe:
             httpGet:
               path: /healthz

@@ -66,6 +66,16 @@ networkPolicy:
   # More peers. If kured uses hostNetwork, add an ipBlock with the addresses of your nodes.
   from: []
 
+# The read-only status page: kubectl port-forward deploy/maint 8081. See runbooks/guide/status-page.md.
+page:
+  enabled: true
+  # Serves it to the cluster as the Service maint-page. It has no authentication and shows object names.
+  expose: false
+  # The host names that it accepts, such as that of your Ingress.
+  hosts: []
+  # With networkPolicy, the peers that may reach it.
+  from: []
+
 # Objects for the Prometheus Operator.
 monitoring:
   enabled: false

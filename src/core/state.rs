@@ -10,6 +10,7 @@
 //!   label or its EndpointSlice entry is therefore still expected.
 
 mod document;
+mod grid;
 mod observed;
 mod published;
 mod queries;
@@ -28,6 +29,7 @@ use crate::config::Settings;
 use crate::facts::Facts;
 
 pub use document::{HealthyMatrix, SinceEntry, parse_api_servers};
+pub use grid::Grid;
 pub use observed::{ObservedGate, ObservedServers, ObservedState};
 pub use published::{Published, VERSION};
 pub use queries::QueryResults;
@@ -76,7 +78,7 @@ pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i6
     change.decision
 }
 
-/// Adds the leader's settings and query results to a decision. Results that were obtained under other settings are
+/// Adds the leader's settings, query results and latest sweep to a decision. Results that were obtained under other settings are
 /// dropped.
 pub fn publish(
     decision: &mut Decision,
@@ -97,6 +99,14 @@ pub fn publish(
     change.write(names::STATE_SETTINGS_KEY, stored.to_json());
     if results != QueryResults::default() || old.contains_key(names::STATE_QUERIES_KEY) {
         change.write(names::STATE_QUERIES_KEY, document::to_json(&results));
+    }
+    if let Some(grid) = &observed.grid {
+        let is_current = |old: Grid| {
+            old.has_same_verdicts(grid) && grid.at.duration_since(old.at).as_secs() < MATRIX_REFRESH_SECONDS
+        };
+        if change.decision.data.contains_key(names::STATE_MATRIX_KEY) || !Grid::read(old).is_some_and(is_current) {
+            change.write(names::STATE_GRID_KEY, document::to_json(grid));
+        }
     }
     *decision = change.decision;
 }

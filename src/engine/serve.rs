@@ -13,7 +13,7 @@ pub use health::{Health, StatusProvider, health_routes};
 pub use kured::{
     ApiQueryPort, BUDGET, Fetch, HttpFetch, NodeRecords, Peer, QueryHandler, QueryPort, QuerySnapshot, routes,
 };
-pub use listen::{accept, listen};
+pub use listen::{accept, accept_at_most, bind, listen};
 pub use live::{LiveOptions, ServeError, serve};
 pub use replica::{Replica, ReplicaEnd};
 pub use ticks::{TickError, Ticks};

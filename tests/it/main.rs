@@ -25,6 +25,8 @@ mod health;
 mod installation;
 mod live;
 mod notify;
+#[cfg(target_os = "linux")]
+mod page;
 mod plan;
 mod post_check;
 mod released;

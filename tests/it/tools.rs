@@ -1,4 +1,8 @@
 //! Tests that need other programs. `.ci/run tool-tests` installs the programs and runs these tests.
 
 mod alertmanager;
+#[cfg(target_os = "linux")]
+mod chromium;
 mod helm;
+#[cfg(target_os = "linux")]
+mod terminal;

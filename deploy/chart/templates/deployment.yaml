@@ -43,7 +43,16 @@ spec:
               app.kubernetes.io/name: maint
       containers:
         - {{- include "maint.container" . | nindent 10 }}
-          args: [serve]
+          args:
+            - serve
+            {{- if not .Values.page.enabled }}
+            - --page-listen=off
+            {{- else if .Values.page.expose }}
+            - "--page-listen=[::]:8081"
+            {{- end }}
+            {{- range .Values.page.hosts }}
+            - {{ printf "--page-host=%s" . | quote }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -63,6 +72,8 @@ spec:
           ports:
             - name: http
               containerPort: 8080
+            - name: page
+              containerPort: 8081
           startupProbe:
             httpGet:
               path: /healthz

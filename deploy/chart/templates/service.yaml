@@ -9,6 +9,21 @@ spec:
     - name: http
       port: 80
       targetPort: http
+{{- $exposed := and .Values.page.enabled .Values.page.expose }}
+{{- if $exposed }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "maint.metadata" (list $ "maint-page") | nindent 2 }}
+spec:
+  selector:
+    app.kubernetes.io/name: maint
+  ports:
+    - name: page
+      port: 80
+      targetPort: page
+{{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -35,4 +50,10 @@ spec:
         {{- with .Values.networkPolicy.from }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+    {{- if and $exposed .Values.page.from }}
+    - ports:
+        - port: page
+      from:
+        {{- toYaml .Values.page.from | nindent 8 }}
+    {{- end }}
 {{- end }}

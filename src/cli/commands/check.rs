@@ -38,7 +38,9 @@ impl Check {
         let scope = Scope::find(&settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         let sources = sources_of(self.moment, &settings);
         let mut gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;
-        let report = self.evaluate(&mut gathered, &settings, &scope)?;
+        let trigger = if self.manual { Trigger::Manual } else { Trigger::Unattended };
+        let nodes = targets(&gathered.facts, self.node.as_deref())?;
+        let report = evaluate(&mut gathered, nodes, &settings, &scope, self.moment, trigger);
         match common.output {
             Output::Text => terminal::stdout(&output::check(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
@@ -52,32 +54,38 @@ impl Check {
         }
         Ok(report.verdict.into())
     }
+}
 
-    fn evaluate(&self, gathered: &mut Gathered, settings: &Settings, scope: &Scope) -> anyhow::Result<CheckReport> {
-        let Gathered { facts, now, origin } = gathered;
-        let trigger = if self.manual { Trigger::Manual } else { Trigger::Unattended };
-        let since = FindingTimes::of(facts, settings);
-        let nodes = targets(facts, self.node.as_deref())?;
-        let survey = BatchEvaluation { settings, scope, moment: self.moment, trigger, now: *now };
-        let findings = survey.findings(facts, &nodes);
-        let mut results: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();
-        let waiting = facts.maintenances.good().filter(|request| !request.waits_since.is_empty());
-        let requests: BTreeMap<_, _> = waiting.map(|request| (request.node_name.as_str(), request)).collect();
-        for (node, findings) in &mut results {
-            since.fill(findings);
-            if let Some(request) = requests.get(node.as_str()) {
-                fill_since_from_request(request, findings);
-            }
+/// Evaluates the gates of a moment for these nodes.
+pub fn evaluate(
+    gathered: &mut Gathered,
+    nodes: Vec<String>,
+    settings: &Settings,
+    scope: &Scope,
+    moment: Moment,
+    trigger: Trigger,
+) -> CheckReport {
+    let Gathered { facts, now, origin } = gathered;
+    let since = FindingTimes::of(facts, settings);
+    let survey = BatchEvaluation { settings, scope, moment, trigger, now: *now };
+    let findings = survey.findings(facts, &nodes);
+    let mut results: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();
+    let waiting = facts.maintenances.good().filter(|request| !request.waits_since.is_empty());
+    let requests: BTreeMap<_, _> = waiting.map(|request| (request.node_name.as_str(), request)).collect();
+    for (node, findings) in &mut results {
+        since.fill(findings);
+        if let Some(request) = requests.get(node.as_str()) {
+            fill_since_from_request(request, findings);
         }
-        let params = CheckParameters {
-            scope: scope.name.clone(),
-            strategy: scope.strategy,
-            strategy_reason: scope.strategy_reason().to_owned(),
-            moment: self.moment,
-            trigger,
-        };
-        Ok(CheckReport::new(machine_clock(), *now, origin.clone(), params, results, &unread_sources(facts)))
     }
+    let params = CheckParameters {
+        scope: scope.name.clone(),
+        strategy: scope.strategy,
+        strategy_reason: scope.strategy_reason().to_owned(),
+        moment,
+        trigger,
+    };
+    CheckReport::new(machine_clock(), *now, origin.clone(), params, results, &unread_sources(facts))
 }
 
 /// Returns the nodes to check. Malformed nodes are included, so that their gates report the problem.

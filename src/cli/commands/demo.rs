@@ -6,13 +6,15 @@ mod files;
 mod screen;
 
 use std::fmt::Write as _;
+use std::net::{SocketAddr, TcpListener};
 
 use anyhow::Context as _;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use maint_core::api::names;
+use maint_core::config::Settings;
 use maint_core::jiff::Timestamp;
-use maint_engine::client::install_crypto_provider;
+use maint_engine::client::{AccessOptions, install_crypto_provider};
 use maint_engine::runtime::Clock;
 use maint_sim::demo::listeners::Listeners;
 use maint_sim::demo::pace::Pace;
@@ -20,6 +22,7 @@ use maint_sim::demo::{self, DEMO_SCENARIOS, Demo as Night, DemoScenario, Outcome
 use serde_json::json;
 
 use crate::cli::interrupt::Interrupts;
+use crate::cli::page::{self, Page};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 use files::Files;
 use screen::Screen;
@@ -40,7 +43,7 @@ pub struct Demo {
     /// Simulated seconds per real second, from 0.5 to 100000
     #[arg(long, value_name = "FACTOR", default_value = DEFAULT_SPEED, value_parser = parse_speed)]
     speed: f64,
-    /// Expose the simulated cluster to kubectl and maint until Ctrl-C. The scenario then ends at the current time
+    /// Expose the simulated cluster to kubectl and maint, with a status page, until Ctrl-C. The scenario then ends at the current time
     /// instead of starting at 02:00
     #[arg(long)]
     serve: bool,
@@ -81,8 +84,12 @@ impl Demo {
             let outcome = runtime.block_on(async {
                 let simulation = Night::new(scenario, start, pace, listener.as_ref());
                 screen.print_intro(scenario, start)?;
-                let _files = match &listener {
-                    Some(listener) => Some(screen.print_access(Files::write(listener, simulation.settings())?)?),
+                let _served = match &listener {
+                    Some(listener) => {
+                        let files = Files::write(listener, simulation.settings())?;
+                        let page = start_page(&files, simulation.settings(), &screen)?;
+                        Some((screen.print_access(files, page.address)?, page))
+                    }
                     None => None,
                 };
                 let mut interrupts = Interrupts::listen()?;
@@ -101,6 +108,15 @@ impl Demo {
         let outcome = task.await??;
         conclude(common, scenario, &outcome)
     }
+}
+
+/// Serves the status page on its default address, or else on a free port.
+fn start_page(files: &Files, settings: &Settings, screen: &Screen) -> anyhow::Result<Page> {
+    let addresses = [page::DEFAULT_ADDRESS, SocketAddr::new(page::DEFAULT_ADDRESS.ip(), 0)];
+    let listener = TcpListener::bind(addresses.as_slice()).context("cannot listen for the status page")?;
+    let access = AccessOptions { kubeconfig: Some(files.kubeconfig()), ..AccessOptions::default() };
+    let source = page::Source { access, settings: settings.clone(), simulated: Some(screen.time()) };
+    Ok(Page::start(listener, source, Vec::new())?)
 }
 
 /// Prints the JSON document if requested, and fails if the outcome differs from the expected one.

@@ -7,6 +7,7 @@ use maint_engine::client::install_crypto_provider;
 use maint_engine::runtime::Env;
 use maint_engine::serve::{LiveOptions, ReplicaEnd, serve};
 
+use crate::cli::page::{PageOptions, Source};
 use crate::cli::{Common, Exit};
 
 /// Arguments of `serve`.
@@ -21,6 +22,8 @@ pub struct Serve {
     /// Name of the node that this replica runs on
     #[arg(long, env = "NODE_NAME", value_name = "NODE")]
     node_name: Option<String>,
+    #[command(flatten)]
+    page: PageOptions,
 }
 
 impl Serve {
@@ -31,6 +34,8 @@ impl Serve {
         for warning in settings.warnings() {
             tracing::warn!("{warning}");
         }
+        let _page =
+            self.page.start(Source { access: common.access(), settings: settings.clone(), simulated: None }).await?;
         let (env, owner) = Env::production();
         let options = LiveOptions {
             access: common.access(),

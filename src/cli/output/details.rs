@@ -88,7 +88,7 @@ fn line(record: &Maintenance, now: Timestamp) -> String {
 }
 
 /// Returns the status that determines the mark and color of the verdict line.
-fn severity_of(record: &Maintenance) -> Status {
+pub fn severity_of(record: &Maintenance) -> Status {
     let warned = record.status.as_ref().is_some_and(|status| !status.warnings.is_empty());
     match record.phase() {
         Phase::Succeeded if !warned => Status::Pass,

@@ -55,7 +55,7 @@ impl ReportDocument {
 }
 
 /// Returns the status that determines the mark and color of a verdict.
-fn severity_of(verdict: &str) -> Status {
+pub fn severity_of(verdict: &str) -> Status {
     match verdict.parse() {
         Ok(WindowVerdict::Quiet | WindowVerdict::Done | WindowVerdict::Observed) => Status::Pass,
         Ok(WindowVerdict::Waiting) => Status::Warn,

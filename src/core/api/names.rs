@@ -50,6 +50,8 @@ pub const STATE_TERM_KEY: &str = "term";
 pub const STATE_WINDOWS_KEY: &str = "windows";
 /// Key in [`STATE_CONFIG_MAP`] for the last full sweep that passed: {at, servers, nodes, line}.
 pub const STATE_MATRIX_KEY: &str = "last-green-matrix";
+/// Key in [`STATE_CONFIG_MAP`] for the latest sweep, as the status page shows it.
+pub const STATE_GRID_KEY: &str = "latest-sweep";
 /// Key in [`STATE_CONFIG_MAP`] for the start times of cluster-wide findings: a list of {gate, reason, object, since}.
 pub const STATE_SINCE_KEY: &str = "since";
 /// Key in [`STATE_CONFIG_MAP`] for the leader's version and effective settings: {version, term, settings}.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::since::{is_cluster_wide, objects};
-use super::{HealthyMatrix, QueryResults};
+use super::{Grid, HealthyMatrix, QueryResults};
 use crate::api::{Finding, GateId, Moment, Reason, Status, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Node, Observation};
@@ -18,6 +18,8 @@ pub struct ObservedState {
     pub servers: Option<ObservedServers>,
     /// The last sweep, if it was complete and healthy.
     pub matrix: Option<HealthyMatrix>,
+    /// The latest sweep, whatever its result.
+    pub grid: Option<Grid>,
     /// The findings of each gate.
     pub gates: BTreeMap<GateId, ObservedGate>,
     /// The results of queries outside the Kubernetes API.
@@ -65,6 +67,7 @@ impl ObservedState {
         Self {
             servers: ObservedServers::of(facts, settings),
             matrix: facts.matrix.known().and_then(healthy_matrix),
+            grid: facts.matrix.known().and_then(Grid::of),
             gates,
             queries: QueryResults::of(facts, settings),
         }
@@ -79,6 +82,7 @@ impl ObservedState {
     pub fn merge(&mut self, later: Self) {
         self.servers = later.servers.or(self.servers.take());
         self.matrix = later.matrix.or(self.matrix.take());
+        self.grid = later.grid.or(self.grid.take());
         self.queries.merge(later.queries);
         for (gate, mut seen) in later.gates {
             if let Some(earlier) = self.gates.remove(&gate) {

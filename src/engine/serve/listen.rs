@@ -38,14 +38,18 @@ const BACKLOG: u32 = 1024;
 /// Serves on `address` until shutdown.
 /// Fails if the address cannot be bound.
 pub async fn listen(env: Env, address: SocketAddr, router: Router) -> std::io::Result<()> {
-    let listener = bind(address, dual_stack).await?;
+    let listener = bind(address).await?;
     tracing::info!(address = %listener.local_addr()?, "Listening");
     accept(env, listener, router).await;
     Ok(())
 }
 
 /// Binds `address`. `[::]` means both IP families, or only IPv4 if the kernel has no IPv6.
-async fn bind(
+pub async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
+    bind_with(address, dual_stack).await
+}
+
+async fn bind_with(
     address: SocketAddr,
     dual_stack: fn(SocketAddr) -> std::io::Result<TcpListener>,
 ) -> std::io::Result<TcpListener> {
@@ -72,7 +76,12 @@ fn dual_stack(address: SocketAddr) -> std::io::Result<TcpListener> {
 
 /// Serves on `listener` until shutdown.
 pub async fn accept(env: Env, listener: TcpListener, router: Router) {
-    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    accept_at_most(env, listener, router, MAX_CONNECTIONS).await;
+}
+
+/// Like [`accept`], with another limit on connections.
+pub async fn accept_at_most(env: Env, listener: TcpListener, router: Router, connections: usize) {
+    let permits = Arc::new(Semaphore::new(connections));
     let stopping = env.tasks.stopping();
     loop {
         let accepted = tokio::select! {
@@ -131,15 +140,15 @@ mod tests {
     #[tokio::test]
     async fn listens_on_both_families_or_falls_back_to_ipv4() {
         let any = SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0));
-        let both = bind(any, dual_stack).await.expect("bound");
+        let both = bind_with(any, dual_stack).await.expect("bound");
         let port = both.local_addr().expect("an address").port();
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.expect("IPv4");
         if TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok() {
             TcpStream::connect((Ipv6Addr::LOCALHOST, port)).await.expect("IPv6");
         }
-        assert!(bind(SocketAddr::new(any.ip(), port), dual_stack).await.is_err(), "the port is in use");
+        assert!(bind_with(SocketAddr::new(any.ip(), port), dual_stack).await.is_err(), "the port is in use");
 
-        let fallback = bind(any, |_| Err(std::io::ErrorKind::Unsupported.into())).await.expect("bound");
+        let fallback = bind_with(any, |_| Err(std::io::ErrorKind::Unsupported.into())).await.expect("bound");
         assert_eq!(fallback.local_addr().expect("an address").ip(), Ipv4Addr::UNSPECIFIED);
     }
 }

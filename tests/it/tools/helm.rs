@@ -134,6 +134,27 @@ fn every_object_follows_the_chosen_names() {
 
 #[test]
 #[ignore = "needs helm"]
+fn the_page_is_exposed_only_on_request() {
+    let peers = json!([{"podSelector": {"matchLabels": {"app": "proxy"}}}]);
+    let rows = [
+        (json!({"from": peers}), json!(["serve"]), false),
+        (json!({"enabled": false, "expose": true}), json!(["serve", "--page-listen=off"]), false),
+        (
+            json!({"expose": true, "hosts": ["maint.example"], "from": peers}),
+            json!(["serve", "--page-listen=[::]:8081", "--page-host=maint.example"]),
+            true,
+        ),
+    ];
+    for (page, arguments, exposed) in rows {
+        let objects = chart("maint", &json!({"page": page, "networkPolicy": {"enabled": true}}));
+        assert_eq!(objects["Deployment/maint/maint"]["spec"]["template"]["spec"]["containers"][0]["args"], arguments);
+        assert_eq!(objects.contains_key("Service/maint/maint-page"), exposed, "{page}");
+        assert_eq!(objects["NetworkPolicy/maint/maint"]["spec"]["ingress"][1]["from"] == peers, exposed, "{page}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn the_configuration_keeps_its_types_and_restarts_the_pods() {
     let shipped = read_text(&root().join("config/maint.toml"));
     let text = "mode = 'auto'\nrun.drain_timeout_seconds = 604800\ngates.coredns-hpa = 'off'\ncanary.always_pull = false\n\

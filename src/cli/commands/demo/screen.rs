@@ -2,11 +2,13 @@
 
 use std::fmt::Write as _;
 use std::io;
+use std::net::SocketAddr;
 
 use maint_core::api::Status;
 use maint_core::jiff::Timestamp;
 use maint_core::text::sanitize;
 use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome};
+use tokio::sync::watch;
 
 use super::files::Files;
 use crate::cli::interrupt::Interrupts;
@@ -24,13 +26,26 @@ pub struct Screen {
     live: terminal::Screen,
     /// Whether the cluster keeps running after the scenario ends.
     keep_serving: bool,
+    /// The simulated time, until the scenario ends and it becomes the real time.
+    time: watch::Sender<Option<Timestamp>>,
 }
 
 impl Screen {
     /// Creates a screen on this process's stdout and stderr.
     pub fn new(common: &Common) -> Self {
         let live = terminal::Screen::new();
-        Self { style: common.style(), to_stderr: common.output == Output::Json, live, keep_serving: false }
+        Self {
+            style: common.style(),
+            to_stderr: common.output == Output::Json,
+            live,
+            keep_serving: false,
+            time: watch::Sender::new(None),
+        }
+    }
+
+    /// Follows the simulated time.
+    pub fn time(&self) -> watch::Receiver<Option<Timestamp>> {
+        self.time.subscribe()
     }
 
     /// Prints the introduction.
@@ -49,10 +64,10 @@ impl Screen {
 
     /// Prints how to connect from another terminal, and returns `files`.
     /// Fails if the output is closed.
-    pub fn print_access(&mut self, files: Files) -> io::Result<Files> {
+    pub fn print_access(&mut self, files: Files, page: SocketAddr) -> io::Result<Files> {
         self.keep_serving = true;
         let text = format!(
-            "To inspect the cluster, run this in another terminal. Its clock is behind real time until the \
+            "Status page: http://{page}/\nTo inspect the cluster, run this in another terminal. Its clock is behind real time until the \
              scenario ends.\n  export KUBECONFIG={} MAINT_CONFIG={}\n  maint status; maint matrix; kubectl get \
              nodes,maintenances\n\n",
             files.kubeconfig().display(),
@@ -80,11 +95,13 @@ impl DemoOutput for Screen {
     }
 
     fn live(&mut self, at: Timestamp, text: &str) -> io::Result<()> {
+        self.time.send_replace(Some(at));
         let line = format!("{}  {text}", at.strftime("%H:%M:%S"));
         self.live.live(&line)
     }
 
     async fn finished(&mut self, outcome: &Outcome) -> io::Result<()> {
+        self.time.send_replace(None);
         if !self.keep_serving {
             return Ok(());
         }

@@ -1,0 +1,43 @@
+//! Renders the page. The template escapes every value, and the only style sheet is allowed by its hash.
+
+use std::sync::LazyLock;
+
+use axum::http::HeaderValue;
+use base64::Engine as _;
+use maint_core::text::{sanitize, shorten};
+use minijinja::value::Serde;
+use minijinja::{Environment, UndefinedBehavior, Value, escape_formatter};
+
+use super::view::View;
+
+const TEMPLATE: &str = include_str!("page.html");
+const STYLE: &str = include_str!("page.css");
+/// The longest value. The view limits the number of values, so this limits the size of the page.
+const VALUE_CHARS: usize = 700;
+
+/// Renders the view as HTML.
+pub fn html(view: &View) -> Result<String, minijinja::Error> {
+    let mut environment = Environment::new();
+    environment.set_undefined_behavior(UndefinedBehavior::Strict);
+    environment.add_global("style", Value::from_safe_string(STYLE.to_owned()));
+    environment.set_formatter(|output, state, value| match value.as_str().filter(|_| !value.is_safe()) {
+        Some(text) => escape_formatter(output, state, &Value::from(shorten(&sanitize(text), VALUE_CHARS))),
+        None => escape_formatter(output, state, value),
+    });
+    // The name enables escaping.
+    environment.render_named_str("page.html", TEMPLATE, Serde(view))
+}
+
+/// Allows the page's own style sheet and its empty icon, and nothing else.
+pub fn content_security_policy() -> HeaderValue {
+    static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
+        let digest = ring::digest::digest(&ring::digest::SHA256, STYLE.as_bytes());
+        let hash = base64::engine::general_purpose::STANDARD.encode(digest);
+        let policy = format!(
+            "default-src 'none'; style-src 'sha256-{hash}'; img-src data:; base-uri 'none'; form-action 'none'; \
+             frame-ancestors 'none'"
+        );
+        HeaderValue::try_from(policy).unwrap_or(HeaderValue::from_static("default-src 'none'"))
+    });
+    POLICY.clone()
+}

@@ -1,0 +1,111 @@
+//! The runs of the latest night on one time axis.
+
+use jiff::{SignedDuration, Timestamp};
+use maint_core::api::record::Maintenance;
+use maint_core::api::{Phase, Status};
+use maint_core::config::Zone;
+use maint_core::text::duration;
+use maint_core::windows::local;
+use serde::Serialize;
+
+use super::view::Listing;
+use crate::cli::cluster::name_of;
+
+/// Runs that started this long before the latest one belong to the same night.
+const NIGHT: SignedDuration = SignedDuration::from_hours(12);
+const MAX_LANES: usize = 10;
+const MAX_EVENTS: usize = 30;
+
+/// The latest runs.
+#[derive(Debug, Serialize)]
+pub struct Timeline {
+    /// When the first run started.
+    started: String,
+    /// The times at the start, the middle and the end of the axis.
+    axis: [String; 3],
+    lanes: Listing<Lane>,
+}
+
+#[derive(Debug, Serialize)]
+struct Lane {
+    name: String,
+    node: String,
+    status: Status,
+    result: String,
+    took: String,
+    spans: Vec<Span>,
+    /// The time, phase and message of the latest events.
+    events: Listing<[String; 3]>,
+}
+
+/// A phase of a run. Its position is in percent of the axis.
+#[derive(Debug, Serialize)]
+struct Span {
+    phase: Phase,
+    start: String,
+    width: String,
+    took: String,
+}
+
+/// The phases of a run after Pending, each with its start and end.
+fn phases(record: &Maintenance, now: Timestamp) -> Vec<(Phase, Timestamp, Timestamp)> {
+    let entries = record.status.iter().flat_map(|status| &status.timeline);
+    let mut starts: Vec<_> = entries.filter_map(|entry| Some((entry.phase.effective(), entry.at.instant()?))).collect();
+    starts.dedup_by_key(|(phase, _)| *phase);
+    let ends = starts.iter().skip(1).map(|(_, at)| *at).chain([now]);
+    let phases = starts.iter().zip(ends).map(|((phase, start), end)| (*phase, *start, end.max(*start)));
+    phases.filter(|(phase, ..)| phase.is_in_flight()).collect()
+}
+
+impl Timeline {
+    /// Returns `None` if no run has ever started.
+    pub fn new(records: &[Maintenance], zone: &Zone, now: Timestamp) -> Option<Self> {
+        let started = records.iter().filter_map(|record| {
+            let phases = phases(record, now);
+            Some((phases.first()?.1, phases.last()?.2, record, phases))
+        });
+        let mut runs: Vec<_> = started.collect();
+        runs.sort_by_key(|(start, ..)| *start);
+        let latest = runs.last()?.0;
+        runs.retain(|(start, ..)| latest.duration_since(*start) <= NIGHT);
+        let more = runs.len().saturating_sub(MAX_LANES);
+        let runs = runs.split_off(more);
+        let (first, last) = (runs.first()?.0, runs.iter().map(|(_, end, ..)| *end).max()?);
+        let length = last.duration_since(first).max(SignedDuration::from_secs(1));
+        let percent = |part: SignedDuration| format!("{:.2}", 100.0 * part.div_duration_f64(length));
+        let clock = |at: Timestamp, format: &str| at.to_zoned(zone.rules().clone()).strftime(format).to_string();
+        let lane = |(start, end, record, phases): (Timestamp, Timestamp, &Maintenance, Vec<_>)| {
+            let span = |(phase, start, end): (Phase, Timestamp, Timestamp)| Span {
+                phase,
+                start: percent(start.duration_since(first)),
+                width: percent(end.duration_since(start)),
+                took: duration(end.duration_since(start).as_secs()),
+            };
+            let events = record.status.iter().flat_map(|status| &status.timeline).map(|entry| {
+                let at = entry.at.instant().map(|at| clock(at, "%H:%M:%S")).unwrap_or_default();
+                [at, entry.phase.to_string(), entry.message.clone()]
+            });
+            let mut events = Listing::new(events.rev(), MAX_EVENTS);
+            events.items.reverse();
+            let outcome = record.status.as_ref().map_or("", |status| status.outcome.as_str());
+            Lane {
+                name: name_of(record),
+                node: record.spec.node_name.clone(),
+                status: crate::cli::output::run_status(record),
+                result: match outcome {
+                    "" | "Proven" => record.phase().to_string(),
+                    outcome => format!("{} ({outcome})", record.phase()),
+                },
+                took: duration(end.duration_since(start).as_secs()),
+                spans: phases.into_iter().take(MAX_EVENTS).map(span).collect(),
+                events,
+            }
+        };
+        let middle = first.saturating_add(length / 2).unwrap_or(first);
+        Some(Self {
+            started: local(first, zone),
+            axis: [first, middle, last].map(|at| clock(at, "%H:%M")),
+            lanes: Listing { items: runs.into_iter().map(lane).collect(), more },
+        })
+    }
+}

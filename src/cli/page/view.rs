@@ -1,0 +1,344 @@
+//! What the template shows. Every list has a limit, so the size of the page does not depend on the cluster.
+
+use std::cmp::Reverse;
+
+use jiff::Timestamp;
+use maint_core::api::record::MaintenanceReport;
+use maint_core::api::{GateId, NextStep, Phase, Reason, Status};
+use maint_core::config::{Mode, Settings, Zone};
+use maint_core::health::Problem;
+use maint_core::matrix::CellVerdict;
+use maint_core::report::FindingReport;
+use maint_core::state::{Grid, VERSION};
+use maint_core::text::{count, duration, list, quoted};
+use maint_core::windows::{local, local_time};
+use serde::Serialize;
+
+use super::snapshot::Snapshot;
+use super::timeline::Timeline;
+use crate::cli::output::{CheckReport, RunRow, StatusReport, WindowsReport, window_status};
+
+const MAX_ITEMS: usize = 10;
+const MAX_NIGHTS: usize = 7;
+const MAX_LINES: usize = 4;
+const MAX_NAMES: usize = 3;
+const MAX_GATES: usize = 60;
+/// The tone of something that is in progress. The other tones are the names of [`Status`].
+const BUSY: &str = "busy";
+/// The phases of a run that succeeds.
+const STEPS: [Phase; 7] = [
+    Phase::Cordoning,
+    Phase::Draining,
+    Phase::Acting,
+    Phase::Returning,
+    Phase::Verifying,
+    Phase::Uncordoning,
+    Phase::Settling,
+];
+
+/// The first items of a list, and the number of the others.
+#[derive(Debug, Serialize)]
+pub struct Listing<T> {
+    pub items: Vec<T>,
+    pub more: usize,
+}
+
+impl<T> Listing<T> {
+    pub fn new(all: impl IntoIterator<Item = T>, limit: usize) -> Self {
+        let mut all = all.into_iter();
+        Self { items: all.by_ref().take(limit).collect(), more: all.count() }
+    }
+}
+
+/// A headline with a mark, its details, and the command that helps.
+#[derive(Debug, Serialize)]
+struct Item {
+    status: &'static str,
+    title: String,
+    aside: String,
+    lines: Listing<String>,
+    next: Option<NextStep>,
+}
+
+impl Item {
+    fn new(status: impl Into<&'static str>, title: impl Into<String>, lines: impl IntoIterator<Item = String>) -> Self {
+        let lines = Listing::new(lines.into_iter().filter(|line| !line.is_empty()), MAX_LINES);
+        Self { status: status.into(), title: title.into(), aside: String::new(), lines, next: None }
+    }
+
+    fn aside(self, aside: String) -> Self {
+        Self { aside, ..self }
+    }
+
+    fn next(self, next: Option<NextStep>) -> Self {
+        Self { next, ..self }
+    }
+}
+
+/// The whole page.
+#[derive(Debug, Serialize)]
+pub struct View {
+    cluster: Option<String>,
+    version: &'static str,
+    updated: String,
+    verdict: Item,
+    /// The problems after the worst one, and the nodes on hold.
+    problems: Listing<Item>,
+    /// `None` if the cluster could not be read.
+    body: Option<Body>,
+}
+
+#[derive(Debug, Serialize)]
+struct Body {
+    /// A label, a value and a note each.
+    facts: [[String; 3]; 4],
+    running: Listing<Running>,
+    timeline: Option<Timeline>,
+    gates: Gates,
+    matrix: Matrix,
+    backlog: Listing<Item>,
+    nights: Listing<Item>,
+}
+
+#[derive(Debug, Serialize)]
+struct Running {
+    item: Item,
+    /// Each phase, and whether it is `done` or `current`.
+    steps: Vec<(Phase, &'static str)>,
+}
+
+#[derive(Debug, Serialize)]
+struct Gates {
+    about: String,
+    /// The gates that do not pass for some node, worst first.
+    open: Listing<Item>,
+    quiet: Listing<Item>,
+}
+
+#[derive(Debug, Serialize)]
+struct Matrix {
+    summary: Item,
+    servers: Vec<String>,
+    /// Each node, with the status and description of its paths.
+    rows: Vec<(String, Vec<(Status, &'static str)>)>,
+    more: usize,
+}
+
+fn age(since: Timestamp, now: Timestamp) -> String {
+    duration(now.duration_since(since).as_secs())
+}
+
+fn lasting(since: Option<Timestamp>, now: Timestamp) -> String {
+    since.map(|since| format!("for {}", age(since, now))).unwrap_or_default()
+}
+
+impl View {
+    /// Builds the page for a snapshot, or for the reason why there is none. Times are in the zone of the first window.
+    pub fn new(snapshot: Result<&Snapshot, &str>, settings: &Settings, now: Timestamp) -> Self {
+        let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
+        let now = snapshot.map_or(now, Snapshot::now);
+        let (verdict, problems) = match snapshot {
+            Ok(read) => verdict(&read.status),
+            Err(why) => {
+                let next = NextStep::required("Check the API servers", "maint status");
+                let item = Item::new(Status::Unknown, "UNKNOWN: cannot read the cluster", [why.to_owned()]);
+                (item.next(Some(next)), Listing::new([], 0))
+            }
+        };
+        let body = snapshot.ok().map(|read| {
+            let runs =
+                |pending: bool| read.status.runs.iter().filter(move |run| (run.phase == Phase::Pending) == pending);
+            Body {
+                facts: facts(&read.status, &read.windows, &zone),
+                running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
+                timeline: Timeline::new(&read.records, &zone, now),
+                gates: gates(read.check.as_deref(), &zone),
+                matrix: matrix(read.grid.as_ref(), settings, read.status.nodes.len(), now),
+                backlog: Listing::new(runs(true).map(|run| request(run, now)), MAX_ITEMS),
+                nights: Listing::new(read.nights().into_iter().map(night), MAX_NIGHTS),
+            }
+        });
+        Self {
+            cluster: settings.cluster_name.clone(),
+            version: VERSION,
+            updated: local(now, &zone),
+            verdict,
+            problems,
+            body,
+        }
+    }
+}
+
+fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
+    let problem = |problem: &Problem| {
+        Item::new(problem.level.status(), &problem.summary, problem.details.iter().cloned())
+            .aside(lasting(problem.since, status.generated_at))
+            .next(Some(problem.next.clone()))
+    };
+    let mut problems = status.health.problems.iter().map(problem);
+    let lead = problems.next().unwrap_or_else(|| {
+        let busy = status.runs.iter().filter(|run| run.phase != Phase::Pending).map(|run| &run.node);
+        let (tone, title) = match list(busy, MAX_NAMES) {
+            nodes if nodes.is_empty() => (Status::Pass.as_str(), "Nothing needs you".to_owned()),
+            nodes => (BUSY, format!("Maintaining {nodes}")),
+        };
+        let line = match status.runs.len() {
+            0 => "No node has requested a reboot.".to_owned(),
+            _ if tone == BUSY => "The run is proceeding, and nothing needs you.".to_owned(),
+            waiting => format!("{} in the backlog.", count(waiting, "request")),
+        };
+        Item::new(tone, title, [line])
+    });
+    let holds = status.nodes.iter().filter_map(|node| {
+        let item = Item::new(Status::NotApplicable, format!("{} is on hold", node.name), [node.hold.clone()?]);
+        Some(item.next(Some(NextStep::optional("To end the hold", format!("maint release {}", quoted(&node.name))))))
+    });
+    (lead, Listing::new(problems.chain(holds), MAX_ITEMS))
+}
+
+fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[String; 3]; 4] {
+    let now = status.generated_at;
+    let window = match (&windows.open, windows.next.first()) {
+        (Some(open), _) => {
+            ["Window".to_owned(), "Open".to_owned(), format!("until {}", local_time(open.ends_at, zone))]
+        }
+        (None, Some(next)) => {
+            let note = format!("{}, in {}", next.window, age(now, next.starts_at));
+            ["Next window".to_owned(), local_time(next.starts_at, zone), note]
+        }
+        (None, None) => ["Next window", "None", "no window is configured"].map(str::to_owned),
+    };
+    let ready = status.nodes.iter().filter(|node| node.ready == "True").count();
+    let cordoned = status.nodes.iter().filter(|node| node.cordoned_by.is_some()).count();
+    let nodes = format!("{ready} of {} Ready", status.nodes.len());
+    let mode = match windows.mode {
+        Mode::Auto => ["Mode", "Auto", "runs start inside windows"],
+        Mode::Observe => ["Mode", "Observe", "no run starts by itself"],
+    };
+    let leader = match status.leader.as_ref().filter(|leader| leader.alive) {
+        Some(leader) => ["Leader", "Active", leader.holder.as_str()],
+        None => ["Leader", "None", "no run starts or continues"],
+    };
+    [
+        window,
+        ["Nodes".to_owned(), nodes, format!("{cordoned} cordoned")],
+        mode.map(str::to_owned),
+        leader.map(str::to_owned),
+    ]
+}
+
+fn running(run: &RunRow, zone: &Zone, now: Timestamp) -> Running {
+    let phase = run.phase.effective();
+    let current = STEPS.iter().position(|step| *step == phase);
+    let tone = match phase {
+        Phase::Held => Status::Block.as_str(),
+        Phase::BackingOut => Status::Warn.as_str(),
+        _ => BUSY,
+    };
+    let deadline = run.deadline.map(|at| format!(", deadline {}", local_time(at, zone))).unwrap_or_default();
+    // The verdict describes a held run.
+    let message = (phase != Phase::Held).then(|| run.message.clone());
+    let item = Item::new(tone, format!("{}: {}", run.node, run.phase), message)
+        .aside(format!("{}{deadline}", lasting(run.since, now)))
+        .next(Some(NextStep::optional("Details", format!("maint show {}", quoted(&run.name)))));
+    let steps = current.into_iter().flat_map(|current| {
+        STEPS.into_iter().enumerate().map(move |(index, step)| match index.cmp(&current) {
+            std::cmp::Ordering::Less => (step, "done"),
+            std::cmp::Ordering::Equal => (step, "current"),
+            std::cmp::Ordering::Greater => (step, ""),
+        })
+    });
+    Running { item, steps: steps.collect() }
+}
+
+/// The status of a finding on the page. A closed window is the normal state by day.
+fn shown_status(finding: &FindingReport) -> Status {
+    if finding.reason == Reason::OutsideWindow { Status::NotApplicable } else { finding.status }
+}
+
+fn request(run: &RunRow, now: Timestamp) -> Item {
+    let line = match (run.why_not.first(), run.place) {
+        (Some(finding), _) if finding.reason == Reason::OutsideWindow => "waits for the next window".to_owned(),
+        (Some(finding), _) => format!("waits for {} ({})", finding.id, finding.reason),
+        (None, Some(place)) => format!("number {place} in the queue"),
+        (None, None) => run.message.clone(),
+    };
+    Item::new(Status::NotApplicable, &run.node, [line]).aside(lasting(run.since, now))
+}
+
+fn night(report: &MaintenanceReport) -> Item {
+    let name = report.spec.window.as_ref().map_or("", |window| &window.opening);
+    let (verdict, message) = report.status.as_ref().map_or(("", ""), |status| (&status.verdict, &status.message));
+    let message = message.strip_prefix(name).map_or(message, |rest| rest.trim_start_matches([':', ' ']));
+    Item::new(window_status(verdict), name, [message.to_owned()]).aside(verdict.to_owned())
+}
+
+fn gates(check: Option<&CheckReport>, zone: &Zone) -> Gates {
+    let nodes = check.map_or(&[][..], |check| &check.nodes);
+    let about = match (check, nodes) {
+        (None, _) | (_, []) => "cannot be evaluated; see maint check".to_owned(),
+        (Some(check), [node]) => format!("for a run on {}, as of {}", node.name, local_time(check.now, zone)),
+        (Some(check), _) => format!("for the next run, as of {}", local_time(check.now, zone)),
+    };
+    let (mut open, mut quiet) = (Vec::new(), Vec::new());
+    // The matrix has its own section.
+    let ids = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| finding.id);
+    for id in ids.filter(|id| *id != GateId::KubeletReachability) {
+        let mut found: Vec<_> = nodes
+            .iter()
+            .filter_map(|node| Some((&node.name, node.findings.iter().find(|finding| finding.id == id)?)))
+            .collect();
+        found.sort_by_key(|(_, finding)| Reverse(shown_status(finding)));
+        let Some(worst) = found.first().map(|(_, finding)| *finding) else { continue };
+        let status = shown_status(worst);
+        if status <= Status::Pass {
+            quiet.push(Item::new(status, id.as_str(), []).aside(worst.message.clone()));
+            continue;
+        }
+        found.retain(|(_, finding)| shown_status(finding) > Status::Pass);
+        let affected = match found.len() {
+            all if all == nodes.len() && all > 1 => "all nodes".to_owned(),
+            _ => list(found.iter().map(|(node, _)| node), MAX_NAMES),
+        };
+        found.dedup_by_key(|(_, finding)| finding.reason);
+        let item = Item::new(status, id.as_str(), found.iter().map(|(_, finding)| finding.message.clone()));
+        let next = worst.hint.as_ref().map(|hint| NextStep::optional("Runbook", hint));
+        open.push((status, item.aside(affected).next(next)));
+    }
+    open.sort_by_key(|(status, _)| Reverse(*status));
+    let open = Listing::new(open.into_iter().map(|(_, item)| item), MAX_ITEMS);
+    Gates { about, open, quiet: Listing::new(quiet, MAX_GATES) }
+}
+
+fn matrix(grid: Option<&Grid>, settings: &Settings, nodes: usize, now: Timestamp) -> Matrix {
+    let probe = Some(NextStep::optional("To probe now", "maint matrix"));
+    let Some(grid) = grid else {
+        let summary = Item::new(Status::Unknown, "The leader has published no sweep", []).next(probe);
+        return Matrix { summary, servers: Vec::new(), rows: Vec::new(), more: 0 };
+    };
+    let is_old = grid.is_outdated(settings, nodes, now);
+    let broken = grid.paths.saturating_sub(grid.reachable + grid.unknown);
+    let paths = count(grid.paths, "path");
+    let (status, title) = match (broken, grid.unknown) {
+        (0, 0) if is_old => (Status::Unknown, "The latest sweep is outdated".to_owned()),
+        (0, 0) => (Status::Pass, format!("{} of {paths} reachable", grid.reachable)),
+        (0, unknown) => (Status::Unknown, format!("{unknown} of {paths} unknown")),
+        (broken, _) => (Status::Block, format!("{broken} of {paths} broken")),
+    };
+    let cell = |verdict: &Option<CellVerdict>| match verdict {
+        Some(CellVerdict::Green) if is_old => (Status::NotApplicable, "was reachable"),
+        Some(CellVerdict::Green) => (Status::Pass, "reachable"),
+        Some(CellVerdict::Broken) => (Status::Block, "broken"),
+        Some(CellVerdict::Unhealthy) => (Status::Block, "kubelet unhealthy"),
+        Some(CellVerdict::ServerDown) => (Status::Block, "API server down"),
+        Some(CellVerdict::Unknown) => (Status::Unknown, "unknown"),
+        None => (Status::NotApplicable, "not probed"),
+    };
+    let summary = Item::new(status, title, grid.failures.iter().cloned()).aside(format!("{} ago", age(grid.at, now)));
+    Matrix {
+        summary: summary.next(probe.filter(|_| status != Status::Pass)),
+        servers: grid.servers.clone(),
+        rows: grid.nodes.iter().map(|(node, row)| (node.clone(), row.iter().map(cell).collect())).collect(),
+        more: grid.nodes_left_out + grid.servers_left_out,
+    }
+}
