@@ -127,6 +127,15 @@ fn all_output_is_sanitized_in_one_place() {
     assert_none("write through src/cli/terminal.rs", &found);
 }
 
+#[test]
+fn text_is_cut_only_with_a_mark() {
+    // These build object names, which cannot have the mark.
+    let names = ["cli/request.rs", "core/kured/request.rs", "core/report/events.rs", "engine/request/events.rs"];
+    let cuts = r"chars\(\).*\.take\(|is_char_boundary|floor_char_boundary";
+    assert!(!uses("src", cuts, &[]).is_empty(), "the pattern matches nothing");
+    assert_none("use text::shorten", &uses("src", cuts, &names));
+}
+
 fn dependencies(manifest: &str) -> BTreeSet<String> {
     let manifest: toml::Table = read_text(&root().join(manifest)).parse().expect("TOML");
     let tables = ["dependencies", "build-dependencies"].iter().filter_map(|table| manifest.get(*table)?.as_table());

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::check::Origin;
 use super::style::Style;
-use super::text::push;
+use super::text::{push, push_folded};
 
 /// Maximum evidence lines per finding in text output. The JSON contains all of them.
 const EVIDENCE_LINES: usize = 5;
@@ -116,12 +116,23 @@ pub fn doctor(report: &DoctorReport, style: Style) -> String {
     let source = &report.source;
     let context = format!("{} {}, evaluated at {now} ({})", source.kind, source.name, source.clock.describe());
     push(&mut text, &format!("  {}", style.dim(&sanitize(&context))));
+    let fold = crate::cli::terminal::folds();
+    let mut folded = Vec::new();
     for check in &report.checks {
+        let worst = check.findings.iter().map(|finding| finding.status).max();
+        if let Some(status) = worst.filter(|worst| fold && *worst <= Status::Pass) {
+            folded.push(status);
+            continue;
+        }
         push(&mut text, "");
         push(&mut text, &format!("{}: {}", check.id, check.doc));
         for finding in &check.findings {
             push_finding(&mut text, finding, style);
         }
+    }
+    if !folded.is_empty() {
+        push(&mut text, "");
+        push_folded(&mut text, folded.into_iter(), "check", style);
     }
     text
 }
@@ -166,6 +177,9 @@ fn push_finding(text: &mut String, finding: &FindingReport, style: Style) {
         let Evidence { object, field, value, wanted } = evidence;
         let line = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
         push(text, &format!("{indent}{}", style.dim(&line)));
+    }
+    if let Some(more @ 1..) = finding.evidence.len().checked_sub(EVIDENCE_LINES) {
+        push(text, &format!("{indent}{}", style.dim(&format!("and {more} more, see -o json"))));
     }
     for remedy in &finding.remedy {
         push(text, &format!("{indent}{}", sanitize(remedy)));

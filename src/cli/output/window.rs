@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::style::Style;
 use super::table::table;
-use super::text::format_age;
+use super::text::{format_age, format_ago};
 use super::{details, dns};
 
 /// A report as a machine-readable document of `kind: MaintenanceReport`.
@@ -78,7 +78,7 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     let mut text = format!("{} {}\n", style.mark(severity), style.status(severity, &line));
     if let Some(window) = &report.spec.window {
         let generated =
-            status.made_at.instant().map_or_else(String::new, |at| format!(", generated {} ago", format_age(at, now)));
+            status.made_at.instant().map_or_else(String::new, |at| format!(", generated {}", format_ago(at, now)));
         let context = format!("{} to {}, mode {}{generated}", window.starts_at, window.ends_at, status.mode);
         let _ = writeln!(text, "  {}", style.dim(&sanitize(&context)));
     }

@@ -256,7 +256,7 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
             format!("{receiver}: not sent, because it no longer applied")
         }
     };
-    entry.last_error = error.chars().take(ERROR_CHARACTERS).collect();
+    entry.last_error = crate::text::shorten(&error, ERROR_CHARACTERS);
     entry.pending.push(pending);
 }
 

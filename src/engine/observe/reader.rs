@@ -19,8 +19,8 @@ use crate::runtime::Clock;
 pub const PAGE_LIMIT: Duration = Duration::from_secs(15);
 /// Maximum page size in bytes. It leaves headroom over 500 Nodes of 60 kB each.
 const PAGE_BYTES: usize = 64 * 1024 * 1024;
-/// Number of bytes of an invalid response to show in an error.
-const EXCERPT_BYTES: usize = 200;
+/// Number of characters of an invalid response to show in an error.
+const EXCERPT_CHARS: usize = 200;
 
 /// Lists through one client.
 #[derive(Clone)]
@@ -173,9 +173,9 @@ fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, Re
 
 /// Returns the start of a response, escaped for a terminal.
 fn excerpt(body: &[u8]) -> String {
-    let beginning = body.get(..EXCERPT_BYTES).unwrap_or(body);
-    let dots = if body.len() > EXCERPT_BYTES { "..." } else { "" };
-    format!("`{}`{dots}", String::from_utf8_lossy(beginning).trim_end().escape_debug())
+    // A character has at most four bytes, so more than the limit remains if the body is longer.
+    let beginning = String::from_utf8_lossy(body.get(..=4 * EXCERPT_CHARS).unwrap_or(body));
+    format!("`{}`", maint_core::text::shorten(&beginning, EXCERPT_CHARS).trim_end().escape_debug())
 }
 
 /// Decodes one object. Decoding them individually avoids holding a page of large Nodes in memory as one tree.
