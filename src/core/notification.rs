@@ -10,8 +10,8 @@ use jiff::Timestamp;
 
 use crate::api::record::{Content, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
-use crate::config::Settings;
 pub(crate) use crate::config::Severity;
+use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
 use crate::text::{duration, sanitize, shorten};
 
@@ -82,6 +82,7 @@ impl Notification {
         let mut advice = step.advice.chars();
         let first: String = advice.next().into_iter().flat_map(char::to_lowercase).collect();
         self.content.needs_action |= step.required;
+        self.content.lines.retain(|line| !step.advice.starts_with(line.as_str()));
         self.line(format!("{first}{}:", advice.as_str())).command(step.command)
     }
 
@@ -199,7 +200,7 @@ pub(crate) fn clauses(message: &str) -> Vec<&str> {
 
 /// A time for a message, in the zone of the first window.
 pub(crate) fn local_time(at: Timestamp, settings: &Settings) -> String {
-    let zone = settings.windows.first().map_or(crate::config::Zone::UTC, |window| window.zone.clone());
+    let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
     crate::windows::local(at, &zone)
 }
 

@@ -84,11 +84,10 @@ use jiff::Timestamp;
 
 use crate::api::record::{DnsRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Finding, Moment, Outcome, Phase};
-use crate::config::Settings;
+use crate::config::{Settings, Severity};
 use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
-use crate::notification::Severity;
 
 pub(crate) use annotated::unattended_action;
 pub use annotated::{ANNOTATED_SOURCES, AnnotationRequest, annotated_nodes, annotation_requests};

@@ -6,8 +6,9 @@ use crate::api::{
     Document as _, Halt, MessageKind, NextStep, ReportKind, Time, Unhalt, UnreadableDocument, Verdict, is_expired,
     names,
 };
+use crate::config::Severity;
 use crate::facts::Item;
-use crate::notification::{Notification, Severity, local_time};
+use crate::notification::{Notification, local_time};
 use crate::text::duration;
 
 /// The update of the halt's report, if the halt has started, changed or ended.

@@ -9,8 +9,9 @@ use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, sweep};
 use crate::api::record::{EvidenceRecord, FindingRecord, OutboxEntry, RemediationRecord};
 use crate::api::{CheckRecord, GateId, MessageKind, Policy, ReportKind, SelfResolving, Time, Verdict, after};
+use crate::config::Severity;
 use crate::gates::nodes::is_ignored;
-use crate::notification::{self, Notification, Severity};
+use crate::notification::{self, Notification};
 use crate::post_check::{CheckEntry, PostCheck, PostCheckInput, examine};
 
 /// Maximum evidence entries that a report stores per finding.

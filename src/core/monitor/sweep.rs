@@ -12,12 +12,12 @@ use super::Input;
 use super::reports::{self, Update};
 use crate::api::record::{EvidenceRecord, FindingRecord, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status, Verdict, after};
-use crate::config::Settings;
+use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::{NO_NODE, nodes};
 use crate::matrix::diagnosis::{Context, ObservedCell, Problem, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
-use crate::notification::{Notification, Severity};
+use crate::notification::Notification;
 use crate::post_check::{evaluate_at_settle, some_of};
 
 /// Maximum number of paths that a report tracks. Further broken paths cause no notification.

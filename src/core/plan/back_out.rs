@@ -10,8 +10,8 @@ use super::held::release_node;
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, closing, kured_commit};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
+use crate::config::Severity;
 use crate::facts::Node;
-use crate::notification::Severity;
 
 /// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 pub(super) const LATE_CREATE_SECONDS: i64 = 60;

@@ -10,8 +10,8 @@ use super::back_out::LATE_CREATE_SECONDS;
 use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::{CanaryRecord, CanaryResult};
 use crate::api::{Phase, Reason, Time, after, names};
+use crate::config::Severity;
 use crate::facts::{CanaryPod, Item, Node, Source};
-use crate::notification::Severity;
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];

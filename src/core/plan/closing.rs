@@ -10,10 +10,11 @@ use super::notify::SLOW_CLOSING;
 use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::WithdrawnGrant;
 use crate::api::{MessageKind, QueryOrigin, Time, after};
+use crate::config::Severity;
 use crate::facts::Node;
 use crate::kured::LockLocations;
 use crate::mutant;
-use crate::notification::{Notification, Severity};
+use crate::notification::Notification;
 
 /// How long maint must have held the lock before a query counts that did not come from kured's address.
 const FOREIGN_QUERY_DELAY_SECONDS: i64 = 15 * 60;

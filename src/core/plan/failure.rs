@@ -4,8 +4,9 @@ use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use super::{Effect, kured_commit};
 use crate::api::record::{ActionFailure, Maintenance};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
+use crate::config::Severity;
 use crate::facts::{Cause, Diagnosis, Node, Pod};
-use crate::notification::{Notification, Severity};
+use crate::notification::Notification;
 use crate::text::tail;
 
 /// Maximum characters of output in the status.

@@ -6,10 +6,9 @@ use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, NodeCleanup, canary, failure, labels, returning, settle, verify};
 use crate::api::{Action, Moment, Outcome, Phase};
-use crate::config::WhenHealed;
+use crate::config::{Severity, WhenHealed};
 use crate::facts::Node;
 use crate::mutant;
-use crate::notification::Severity;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {

@@ -7,12 +7,13 @@ use super::persist::finding_of;
 use super::run::Run;
 use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time};
+use crate::config::Severity;
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
 use crate::gates::{failed_servers, nodes, predicts_api_outage};
 use crate::matrix::Readiness;
-use crate::notification::{Notification, Severity};
+use crate::notification::Notification;
 use crate::text::list;
 
 /// Maximum number of outage incidents per run, and of node incidents.

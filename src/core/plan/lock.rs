@@ -6,10 +6,10 @@ use super::Effect;
 use super::effect::{LockChange, SetLock};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::api::{MessageKind, Phase, Time};
+use crate::config::Severity;
 use crate::facts::{DaemonSet, Node, Observation};
 use crate::kured::{LockLocation, LockLocations, find_locks, hold};
 use crate::mutant;
-use crate::notification::Severity;
 
 /// Command that shows who holds kured's lock.
 pub(super) const LOCK_HINT: &str = "see: maint lock show";

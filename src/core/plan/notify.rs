@@ -3,8 +3,9 @@
 use super::run::{Run, Target};
 use crate::api::record::OutboxEntry;
 use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, next_steps};
+use crate::config::Severity;
 use crate::mutant;
-use crate::notification::{self, Notification, Severity};
+use crate::notification::{self, Notification};
 use crate::text::{count, duration};
 
 /// Seconds until the first reminder of a go, which is valid only for the return timeout.
@@ -107,7 +108,7 @@ impl Run<'_> {
             Ok(Outcome::NodeDidNotReboot) => "it did not reboot",
             Ok(Outcome::ActionFailed) => "the action failed",
             Ok(Outcome::NotSettled) => "the cluster did not recover",
-            Ok(Outcome::NodeOnHold) => "a user put it on hold",
+            Ok(Outcome::NodeOnHold) => "it is verified, but on hold",
             _ => "it failed verification",
         };
         let cordon = if self.status.cordon_off_at.is_some() { "is not cordoned by maint" } else { "stays cordoned" };
@@ -115,9 +116,10 @@ impl Run<'_> {
             .clauses(&format!("{outcome}: {why}"))
             .lines(self.dns_outage())
             .line(format!("{node} {cordon}, and no other run starts"))
+            .line(format!("details: {}", self.show_command()))
             .needs_action(true)
             .reason(self.cause())
-            .next_step(self.next_step().unwrap_or_else(|| NextStep::required("Details", self.show_command())))
+            .next_step(self.next_step().unwrap_or_else(|| NextStep::required("For the cluster", "maint status")))
             .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
         self.notify(held);
     }

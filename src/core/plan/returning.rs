@@ -4,9 +4,9 @@ use super::before_commit::record_return;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use super::{failure, held, kured_commit};
 use crate::api::{Action, Outcome, Phase};
+use crate::config::Severity;
 use crate::facts::Node;
 use crate::mutant;
-use crate::notification::Severity;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {

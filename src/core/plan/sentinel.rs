@@ -9,10 +9,11 @@ use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, failure, preflight};
 use crate::api::record::Sentinel;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
+use crate::config::Severity;
 use crate::facts::{DaemonSet, Node, Pod};
 use crate::gates::is_action_pod;
 use crate::kured::{LockLocations, kured_container, sentinel_of};
-use crate::notification::{Notification, Severity};
+use crate::notification::Notification;
 
 /// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 const LATE_CREATE_SECONDS: i64 = 60;

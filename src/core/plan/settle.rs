@@ -7,8 +7,8 @@ use super::ownership::is_verified;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
+use crate::config::Severity;
 use crate::facts::Node;
-use crate::notification::Severity;
 
 pub(super) fn uncordoning(run: &mut Run<'_>) {
     let node = match run.target() {

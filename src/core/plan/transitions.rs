@@ -6,8 +6,8 @@ use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use super::{canary, lock, preflight, sentinel};
 use crate::api::record::{FindingRecord, TimelineEntry};
 use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, after};
+use crate::config::Severity;
 use crate::mutant;
-use crate::notification::Severity;
 
 /// Maximum lengths of the status lists. The oldest entries are dropped first.
 const MAX_TIMELINE: usize = 60;

@@ -6,10 +6,10 @@ use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, canary, incidents, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Time, after};
+use crate::config::Severity;
 use crate::facts::{Item, Node, Observation};
 use crate::matrix::Probe;
 use crate::mutant;
-use crate::notification::Severity;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {

@@ -134,7 +134,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
         minutes: 10,
         simulation: Scenario {
             prepare: rebuilding,
-            report_contains: &["n1, n2, n3 skipped (LonghornVolumeRebuilding)", "data"],
+            report_contains: &["3 nodes waiting", "n2, n3 skipped (LonghornVolumeRebuilding): volume data"],
             ..IDLE
         },
         expected_output: &["waiting for longhorn-volumes", "window report: n1, n2, n3 waiting"],

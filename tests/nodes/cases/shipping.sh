@@ -15,7 +15,7 @@ sed -i "s|$HUB_ADDRESS:8443/slack|receiver.default.svc:8443/slack|" "$STATE/user
 reconfigure 's/^max_nodes_per_window.*/max_nodes_per_window = 99/'
 wait_until 240 is_clear
 maint reboot worker2 --action pod --yes
-wait_until 30 notified "worker2 is done"
+wait_until 30 notified "worker2 is rebooted and verified"
 
 install_maint
 kubectl delete -f "$HERE/manifests/receiver.yaml"

@@ -39,7 +39,7 @@ end_slow_pod
 wait_for_phase worker2 Succeeded
 run_has worker2 '.outcome == "Proven" and .matrix.after == "9/9"'
 has_rebooted worker2 "$before"
-wait_until 30 notified "worker2 is done"
+wait_until 30 notified "worker2 is rebooted and verified"
 has_records "$records"
 assert_equal "$(latest_run worker3 | jq '.status | {phase, outcome, timeline}')" "$finished"
 expect 0 "worker2.*worker3" maint history

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
 use crate::api::{MessageKind, NextStep};
-use crate::notification::{Notification, Severity, clauses, earlier_hold, kernel_change};
+use crate::config::Severity;
+use crate::notification::{Notification, clauses, earlier_hold, kernel_change};
 use crate::text::{count, duration, list, sanitize};
 use crate::windows::{self, Occurrence};
 
@@ -99,7 +100,7 @@ pub(super) fn notification(
     }
     let backlog = results.skipped.first().map(|oldest| {
         let age = oldest.reported.asked_at.instant().map(|at| input.now.duration_since(at).as_secs());
-        let age = age.map_or_else(String::new, |age| format!(", waiting for up to {}", duration(age)));
+        let age = age.map_or_else(String::new, |age| format!(", oldest request {} ago", duration(age)));
         format!("backlog: {}{age}", count(results.skipped.len(), "node"))
     });
     let stuck = results.skipped.iter().map(|one| &one.reported).find(|one| one.needs_action);

@@ -148,7 +148,7 @@ fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
         "window report: n1 not maintained; n2, n3 waiting",
         "n1 not maintained (DrainDeadline): the cause",
         "n2, n3 skipped (WindowStopped): the run on n1 failed (DrainDeadline), so no other run started",
-        "backlog: 3 nodes, waiting for up to 5h",
+        "backlog: 3 nodes, oldest request 5h ago",
     ];
     assert_eq!(summary("auto", &records), expected);
 }
@@ -165,7 +165,7 @@ fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
         "n2 skipped (KuredLockHeld): it blocks",
         "n4 skipped: maint did not evaluate the request while the window was open",
         "n1, n3 skipped (Slow): it blocks",
-        "backlog: 4 nodes, waiting for up to 5h",
+        "backlog: 4 nodes, oldest request 5h ago",
     ];
     assert_eq!(summary("auto", &records), expected);
     assert!(report("auto", &records).outbox[0].text.ends_with("\nmaint explain KuredLockHeld"));
