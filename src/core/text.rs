@@ -71,9 +71,17 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
-/// FNV-1a, 64 bits: the same in every process and version.
+/// The start value of [`fnv1a`].
+pub const FNV_OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
+
+/// Adds bytes to a 64-bit FNV-1a hash, which is the same in every process and version.
+pub fn fnv1a(hash: u64, bytes: &[u8]) -> u64 {
+    bytes.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
+}
+
+/// The [`fnv1a`] hash of a text.
 pub(crate) fn hash(text: &str) -> u64 {
-    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+    fnv1a(FNV_OFFSET, text.as_bytes())
 }
 
 /// `one` if the number is 1, otherwise `many`.

@@ -63,14 +63,6 @@ impl Random {
     }
 }
 
-/// FNV-1a over bytes, for hashes of traces.
-pub fn fnv1a(seed: u64, bytes: &[u8]) -> u64 {
-    bytes.iter().fold(seed, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3))
-}
-
-/// The start value of [`fnv1a`].
-pub const FNV_OFFSET: u64 = 0xCBF2_9CE4_8422_2325;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use maint_core::text::{FNV_OFFSET, fnv1a};
 use serde_json::Value;
 
 use crate::apiserver::Change;
 use crate::apiserver::request::{Request, Target};
-use crate::random::{FNV_OFFSET, fnv1a};
 
 /// One request, or one action of the world.
 #[derive(Debug, Clone)]

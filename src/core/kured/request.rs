@@ -4,8 +4,8 @@
 //! on the node and a second signal, which the sender does not control, confirms it: the source address or
 //! kured's metric. kured's node annotation is no such signal, because it stays when the sentinel is removed.
 
-use core::net::SocketAddr;
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 
 use jiff::{SignedDuration, Timestamp};
 

@@ -47,14 +47,14 @@ async fn node_cordon_is_owned_by_its_field_manager(probe: &Probe) -> Result<(), 
 async fn node_cordon_by_another_keeps_the_first_owner(probe: &Probe) -> Result<(), Failure> {
     set_cordon(probe, "reset", false).await?;
     set_cordon(probe, "maint", true).await?;
-    let node = set_cordon(probe, "somebody", true).await?;
+    let node = set_cordon(probe, "other-client", true).await?;
     equal("owners", &owners(&node), &vec!["maint".to_owned()])?;
     set_cordon(probe, "reset", false).await.map(drop)
 }
 
 async fn node_uncordon_leaves_no_owner(probe: &Probe) -> Result<(), Failure> {
     set_cordon(probe, "maint", true).await?;
-    let node = set_cordon(probe, "somebody", false).await?.field("/spec/unschedulable", Value::Null)?;
+    let node = set_cordon(probe, "other-client", false).await?.field("/spec/unschedulable", Value::Null)?;
     equal("owners", &owners(&node), &Vec::new())
 }
 

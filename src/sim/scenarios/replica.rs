@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
 use maint_core::report::delivery::{Attempt, message_to_edit};
+use maint_core::text::{FNV_OFFSET, fnv1a};
 use maint_engine::controller::{RebootRequests, Records};
 use maint_engine::execute::Fenced;
 use maint_engine::leader::{ElectionError, LeaseStore};
@@ -20,7 +21,6 @@ use tokio::task::JoinHandle;
 use super::transport::{self, Connection};
 use super::{Simulation, Transport, replica_pods};
 use crate::clock::sleep;
-use crate::random::{FNV_OFFSET, fnv1a};
 
 /// The delay before a process is restarted.
 const RESTART: Duration = Duration::from_secs(10);

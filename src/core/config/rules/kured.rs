@@ -42,7 +42,7 @@ pub(super) fn url_problem(url: &str) -> Option<String> {
     let is_ipv6 = host
         .strip_prefix('[')
         .and_then(|host| host.strip_suffix(']'))
-        .is_some_and(|host| host.parse::<core::net::Ipv6Addr>().is_ok());
+        .is_some_and(|host| host.parse::<std::net::Ipv6Addr>().is_ok());
     let fits = (is_ipv6 || is_host(host)) && port.is_none_or(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
     (!fits).then(|| format!("is `{url}`, but `{authority}` is not a valid host and port"))
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use http_body_util::BodyExt;
 use jiff::Timestamp;
+use maint_core::text::{FNV_OFFSET, fnv1a};
 use serde_json::Value;
 use tokio::sync::Notify;
 
@@ -25,7 +26,7 @@ use crate::fakes::kured::log;
 use crate::fakes::kured::response::QueryResponse;
 use crate::fakes::kured::settings::Settings;
 use crate::fakes::kured::{Effect, Event, Fractions, Kured};
-use crate::random::{FNV_OFFSET, Random, fnv1a};
+use crate::random::Random;
 use crate::trace::Step;
 
 /// The time from the reboot command until the node is down.
