@@ -1,6 +1,7 @@
 //! Cluster access for responding to kured: uncached reads about one node, and two writes that need no lease.
 
 use std::future::Future;
+use std::time::Duration;
 
 use maint_core::api::LastQuery;
 use maint_core::api::names::CONTROL_CONFIG_MAP;
@@ -10,6 +11,7 @@ use maint_core::facts::{
     Source, SourceSpec,
 };
 
+use crate::client::retry_throttled;
 use crate::execute::{Calls, KubeCalls, WriteError};
 use crate::ports::{PageRequest, ReadError, Reader};
 use crate::request::Requests;
@@ -97,7 +99,8 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
             let continue_token = token.as_deref();
             let limit = PAGE.0;
             let request = PageRequest { spec, namespace, field_selector, label_selector: None, continue_token, limit };
-            let page = self.reader.list_page::<S>(&request).await?;
+            let read = || self.reader.list_page::<S>(&request);
+            let page = retry_throttled(&self.clock, super::BUDGET, read, early_retry).await?;
             items.extend(page.items);
             match page.continue_token {
                 None => return Ok(items),
@@ -116,6 +119,13 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
         found.retain(|record| record.spec.node_name == node);
         Ok(found)
     }
+}
+
+/// A starting API server asks for a delay of one second, the least that `Retry-After` can express and more than a
+/// response to kured may take. Its cache is usually filled sooner, so such a read is repeated early.
+fn early_retry<T>(result: &Result<T, ReadError>) -> Option<Duration> {
+    let Err(ReadError::Throttled { retry_after, .. }) = result else { return None };
+    Some(retry_after.saturating_sub(Duration::from_secs(1)))
 }
 
 /// A complete Maintenance, not only the fields that gates read.

@@ -163,6 +163,21 @@ fn with_each_transport<T: Future<Output = ()>>(test: impl Fn(Transport) -> T) {
 }
 
 #[test]
+fn read_is_repeated_while_the_api_server_fills_its_cache() {
+    with_each_transport(|transport| async move {
+        let cluster = cluster();
+        grant(&cluster);
+        cluster.lock().initializing.insert((0, crate::apiserver::Resource::new("maint.dev", "maintenances")));
+        let process = Process::new(transport, &cluster, 0, "one");
+        let fill = async {
+            sleep(Duration::from_millis(300)).await;
+            cluster.lock().initializing.clear();
+        };
+        assert_eq!(tokio::join!(process.query("n1", KURED), fill).0, "go");
+    });
+}
+
+#[test]
 fn concurrent_queries_to_two_replicas_create_one_maintenance() {
     with_each_transport(|transport| async move {
         let cluster = cluster();
