@@ -7,7 +7,7 @@
 //!   target's address cause a warning.
 //! - Handover: the same readiness checks, for the other nodes.
 //! - Verify: the target's agent has been Ready for 30s since the node returned, and the taint is gone. If the target is
-//!   a control-plane node, every other Ready node also needs a Ready agent.
+//!   a control-plane node, a failing agent on another node warns. It blocks at settle.
 //! - Settle: as at the start, but a failure that already existed then only warns.
 //!
 //! Gate `nodes-ready` handles nodes that are not Ready. Failing workers only warn while there are fewer of them than

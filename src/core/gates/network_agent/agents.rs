@@ -218,6 +218,8 @@ impl<'a> AgentChecker<'a> {
         let limit = self.input.settings.limits.max_unavailable;
         let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
         let after = matches!(self.input.moment, Moment::Verify | Moment::Settle);
+        // The cordon does not help another node. A run that leaves its node cordoned does not settle.
+        let settles = self.input.moment == Moment::Verify && self.input.run.is_some_and(|run| !run.was_unschedulable);
         for Problem { node, mut status, reason, mut message, since, evidence } in problems {
             if tolerated && !strict(node) {
                 status = Status::Warn;
@@ -226,6 +228,9 @@ impl<'a> AgentChecker<'a> {
             } else if after && was_failing(self.input, GateId::NetworkAgent, &evidence) {
                 status = Status::Warn;
                 message = format!("{message}; already the case before the run");
+            } else if settles && node != self.input.target {
+                status = Status::Warn;
+                message = format!("{message}; no other run starts until it recovers");
             }
             draft.add(status, reason, message, since, vec![evidence]);
         }

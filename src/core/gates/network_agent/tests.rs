@@ -446,15 +446,6 @@ const UNHEALTHY: &[Row] = &[
         "node worker1 has taint",
     ),
     (
-        "verify of a control-plane node: another node's agent is not Ready",
-        cilium,
-        |w| not_ready(w, "worker3"),
-        verify,
-        BLOCK,
-        Reason::NetworkAgentNotReady,
-        "on node worker3 is not Ready",
-    ),
-    (
         "settle: another node's agent is not Ready",
         with_workers,
         |w| not_ready(w, "worker3"),
@@ -539,9 +530,6 @@ const ALLOWED: &[(&str, &str)] = &[
     ("spec.taints.0 deleted", "no taint"),
     ("metadata.deletionTimestamp deleted", "the pod is not being deleted"),
     ("metadata.deletionTimestamp nulled", "the same"),
-    ("worker2: metadata.labels deleted", "the target becomes a worker, so other nodes are not checked at verify"),
-    ("worker2: metadata.labels nulled", "the same"),
-    ("worker2: metadata.labels.node-role.kubernetes.io/control-plane deleted", "the same"),
 ];
 
 /// Whether a mutation makes the node NotReady, which gate `nodes-ready` handles, or makes the DaemonSet match no
@@ -622,4 +610,18 @@ fn ipam_mode_comes_from_the_config_map() {
         ("forbidden", cilium, unchanged, |c| c.facts.cilium_config = failed(FailureKind::Forbidden), Status::Unknown, Reason::ObservationFailed, ""),
     ];
     TABLE.check(rows);
+}
+
+#[test]
+fn agent_of_another_node_does_not_keep_the_target_cordoned() {
+    fn stays_cordoned(case: &mut Case) {
+        verify(case);
+        case.run.as_mut().expect("a run").was_unschedulable = true;
+    }
+    const FAILING: Reason = Reason::NetworkAgentNotReady;
+    const ROWS: &[Row] = &[
+        ("it blocks at settle", cilium, |w| not_ready(w, "worker3"), verify, WARN, FAILING, "no other run starts"),
+        ("the run does not settle", cilium, |w| not_ready(w, "worker3"), stays_cordoned, BLOCK, FAILING, "worker3"),
+    ];
+    TABLE.check(ROWS);
 }
