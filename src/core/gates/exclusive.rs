@@ -17,7 +17,7 @@ use jiff::Timestamp;
 
 use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
-use super::support::reading::{deletion_taint, in_flight, installed, node_exists, required};
+use super::support::reading::{departure, in_flight, installed, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
@@ -153,29 +153,6 @@ fn unavailable<'a>(
         mark_unavailable(&mut found, name, control_plane, why, None, evidence);
     }
     found
-}
-
-/// Taints of a node that is off or about to go down, even if it still appears Ready.
-const SHUTDOWN_TAINTS: [&str; 4] = [
-    "node.kubernetes.io/out-of-service",
-    "node.cloudprovider.kubernetes.io/shutdown",
-    "cloud.google.com/impending-node-termination",
-    "karpenter.sh/rebooting",
-];
-
-/// How something else is taking the node away, with the field and value that show it.
-///
-/// Cluster API cordons a node before it drains it. Its `outdated-revision` taint and the cluster autoscaler's
-/// `DeletionCandidate` taint only mark candidates and can stay indefinitely, so they do not count.
-fn departure(node: &Node) -> Option<(&'static str, &'static str, String)> {
-    if let Some(taint) = deletion_taint(node) {
-        return Some(("about to be deleted", "spec.taints", taint.to_owned()));
-    }
-    if let Some(at) = node.metadata.deletion_timestamp {
-        return Some(("being deleted", "metadata.deletionTimestamp", at.to_string()));
-    }
-    let taint = node.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
-    Some(("shutting down", "spec.taints", taint.key.clone()))
 }
 
 fn mark_unavailable<'a>(

@@ -9,7 +9,7 @@
 //! Ready during a short one.
 
 use super::support::nodes;
-use super::support::reading::{deletion_taint, document, node_exists, required};
+use super::support::reading::{departure, document, node_exists, required};
 use super::{Draft, GateInput, GateSpec, Options, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
@@ -116,9 +116,9 @@ fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &No
     let owner = owner(draft, node);
     let name = &node.metadata.name;
     let object = format!("Node {name}");
-    let (message, evidence) = if let Some(taint) = deletion_taint(node) {
-        let message = format!("node {name} is about to be deleted (taint {taint})");
-        (message, Evidence::new(&object, "spec.taints", taint, "not about to be deleted"))
+    let (message, evidence) = if let Some((why, field, value)) = departure(node) {
+        let sign = if field == "spec.taints" { "taint" } else { "since" };
+        (format!("node {name} is {why} ({sign} {value})"), Evidence::new(&object, field, value, format!("not {why}")))
     } else if !node.is_cordoned() {
         return;
     } else if !node.unschedulable {

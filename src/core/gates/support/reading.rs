@@ -4,12 +4,20 @@ use std::collections::BTreeMap;
 
 use super::listing::{Listing, not_queried, read_built_in};
 use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId};
-use crate::facts::{Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
+use crate::facts::{FailureKind, Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
 use crate::gates::{Draft, GateInput, Read};
 
 /// The objects of a kind that every cluster serves. See [`built_in`].
 pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
     read_built_in(draft, source, listed).map(|listing| listing.items)
+}
+
+/// Adds an unknown if a request for the list failed. For lists that only refine a check, and that a dump may lack.
+pub(crate) fn require_readable<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) {
+    use FailureKind::{Forbidden, Server, Timeout, Transport};
+    if matches!(listed, Observation::Failed { kind: Forbidden | Server | Timeout | Transport, .. }) {
+        read_built_in(draft, source, listed);
+    }
 }
 
 /// Like [`required`], for the static pods in a pod list.
@@ -92,6 +100,29 @@ pub(crate) fn deletion_taint(node: &Node) -> Option<&str> {
         key.starts_with("ToBeDeleted") || matches!(*key, "karpenter.sh/disrupted" | "karpenter.sh/disruption")
     };
     node.taints.iter().map(|taint| taint.key.as_str()).find(is_deletion)
+}
+
+/// Taints of a node that is off or about to go down, even if it still appears Ready.
+const SHUTDOWN_TAINTS: [&str; 4] = [
+    "node.kubernetes.io/out-of-service",
+    "node.cloudprovider.kubernetes.io/shutdown",
+    "cloud.google.com/impending-node-termination",
+    "karpenter.sh/rebooting",
+];
+
+/// How something else is taking the node away, with the field and value that show it.
+///
+/// Cluster API cordons a node before it drains it. Its `outdated-revision` taint and the cluster autoscaler's
+/// `DeletionCandidate` taint only mark candidates and can stay indefinitely, so they do not count.
+pub(crate) fn departure(node: &Node) -> Option<(&'static str, &'static str, String)> {
+    if let Some(taint) = deletion_taint(node) {
+        return Some(("about to be deleted", "spec.taints", taint.to_owned()));
+    }
+    if let Some(at) = node.metadata.deletion_timestamp {
+        return Some(("being deleted", "metadata.deletionTimestamp", at.to_string()));
+    }
+    let taint = node.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
+    Some(("shutting down", "spec.taints", taint.key.clone()))
 }
 
 /// Whether this field of this object was failing in the same way when the run started, even if it was overridden.

@@ -172,6 +172,28 @@ fn start() {
             "node worker2 is about to be deleted (taint ToBeDeletedByClusterAutoscaler)",
         ),
         (
+            "being deleted",
+            |c| {
+                target(
+                    c,
+                    mutated(node("worker2"), |n| n["metadata"]["deletionTimestamp"] = json!("2026-11-30T00:50:00Z")),
+                );
+            },
+            Block,
+            TargetCordonedByOther,
+            "node worker2 is being deleted (since 2026-11-30T00:50:00Z)",
+        ),
+        (
+            "shutting down",
+            |c| {
+                let taint = json!([{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}]);
+                target(c, mutated(node("worker2"), |n| n["spec"]["taints"] = taint));
+            },
+            Block,
+            TargetCordonedByOther,
+            "node worker2 is shutting down",
+        ),
+        (
             "an unreadable owner, cordoned or not",
             |c| {
                 target(
