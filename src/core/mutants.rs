@@ -51,6 +51,7 @@ mutants! {
     IgnoresRoom, "ignores-room", "an unattended run starts although the window closes before it can finish";
     IgnoresHardStop, "ignores-hard-stop", "the window's hard stop is ignored";
     IgnoresQuorum, "ignores-quorum", "a server is taken down although the other voters have no quorum";
+    IgnoresReplacements, "ignores-replacements", "a drain starts although evicted pods could not be replaced";
     TakesTheLastCopy, "takes-the-last-copy", "the last healthy replica of a volume on the target is ignored";
     UnknownPasses, "unknown-passes", "an unknown gate result does not block";
     FailedIsAbsent, "failed-is-absent", "a failed read counts as not installed";
@@ -71,6 +72,7 @@ mutants! {
     EvictsByName, "evicts-by-name", "an eviction has no uid precondition";
     EvictsDaemonSets, "evicts-daemon-sets", "the pods of DaemonSets are evicted too";
     EvictsWithoutGrace, "evicts-without-grace", "pods are evicted without a grace period";
+    EvictsLastReplica, "evicts-last-replica", "the last Ready replica of a workload is evicted without waiting";
     AsksAgainAtOnce, "asks-again-at-once", "a refused eviction is retried immediately";
     // After commit.
     RedTunnelPasses, "red-tunnel-passes", "a broken path does not keep the node cordoned";

@@ -318,6 +318,8 @@ macro_rules! reason_table {
         WebhookUnavailable: Perhaps, "a ready webhook backend, or the webhook to be removed";
         /// A CSI plugin, DNS cache or Service proxy is not Ready on a node.
         NodeServiceNotReady: Perhaps, "a Ready pod of the DaemonSet on that node";
+        /// The API server rejects the new pods of a ReplicaSet that has a pod on the target.
+        PodCreationRejected: No, "a pod template that admission accepts";
 
         // databases
         /// A PostgreSQL cluster lacks ready instances, or its operator reports that it is not Ready.

@@ -59,6 +59,8 @@ macro_rules! source_table {
         LonghornInstanceManagers = "longhorn-instance-managers", longhorn_instance_managers: longhorn::InstanceManager, SPEC, Direct, Required;
         /// `volumeattachments.longhorn.io`, not those of `storage.k8s.io`.
         LonghornAttachments = "longhorn-attachments", longhorn_attachments: longhorn::Attachment, SPEC, Direct, Required;
+        /// `backingimages.longhorn.io`. Read only if a volume has a backing image.
+        LonghornBackingImages = "longhorn-backing-images", longhorn_backing_images: longhorn::BackingImage, SPEC, FollowUp, Optional;
         /// `clusters.postgresql.cnpg.io`.
         CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
         /// CloudNativePG pods on all nodes. Read only if a CloudNativePG cluster exists.
@@ -73,6 +75,8 @@ macro_rules! source_table {
         MutatingWebhooks = "mutating-webhooks", mutating_webhooks: Webhooks, MUTATING, Direct, Required;
         /// EndpointSlices of webhooks that fail closed and intercept pods or may run on the target.
         WebhookEndpoints = "webhook-endpoints", webhook_endpoints: EndpointSlice, OF_WEBHOOKS, FollowUp, Required;
+        /// Services in the namespaces of webhooks that fail closed and can affect a drain.
+        WebhookServices = "webhook-services", webhook_services: Service, OF_WEBHOOKS, FollowUp, Optional;
         /// Namespaces. Read only if a webhook for pods selects them by label.
         Namespaces = "namespaces", namespaces: Namespace, SPEC, FollowUp, Optional;
         /// The pods of DaemonSets that have fewer Ready pods than desired.

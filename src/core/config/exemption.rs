@@ -24,6 +24,7 @@ impl Exemption {
         "Job",
         "Kustomization",
         "Pod",
+        "PodDisruptionBudget",
         "Restore",
         "StatefulSet",
         "SystemBackup",

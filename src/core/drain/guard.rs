@@ -12,11 +12,14 @@ use super::wait::WaitReason;
 use crate::api::names::LABEL_DNS;
 use crate::config::{Settings, Then};
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
+use crate::mutant;
 
 /// After this many seconds, an unschedulable replacement is taken to have no place on another node.
 const UNSCHEDULABLE_SECONDS: i64 = 120;
 /// After this many seconds, a replica that is not Ready is not expected to become Ready during a drain.
 const FAILING_SECONDS: i64 = 600;
+/// The same for a replica whose kubelet reports that a container cannot start or keeps crashing.
+const CRASHING_SECONDS: i64 = 300;
 
 /// Whether the guard can apply to the pod, as far as the pod and its budgets show.
 pub(super) fn is_candidate<'b>(
@@ -79,17 +82,19 @@ pub(super) fn wait(
     is_leaving: impl Fn(&PodEntry<'_>) -> bool,
     now: Timestamp,
 ) -> Option<WaitReason> {
+    mutant!(EvictsLastReplica => return None);
     let pod = entry.pod;
     let stays = |other: &&PodEntry<'_>| other.guarded && is_same_workload(pod, other.pod) && !is_leaving(other);
     if !is_replaceable(view, entry) || view.entries.iter().rfind(stays)?.pod.metadata != pod.metadata {
         return None;
     }
     let name = pod.deployment().or_else(|| pod.controller.as_ref().map(|owner| owner.name.as_str()))?;
-    let wait = |why: String| Some(WaitReason::LastReplica { workload: name.to_owned(), why });
+    let wait = |why: String| Some(WaitReason::LastReplica { workload: name.to_owned(), why, is_hopeless: false });
     if !view.workloads.has_replica_sets() {
         return wait("cannot read ReplicaSets".to_owned());
     }
-    if view.workloads.replicas(pod)? < 2 {
+    let desired = view.workloads.replicas(pod)?;
+    if desired < 2 {
         return None;
     }
     if let Err(why) = current(&view.facts.replica_pods, now, Pod::REPLICAS.max_age_seconds) {
@@ -113,10 +118,33 @@ pub(super) fn wait(
         Some(other) if other.is_ready() => {
             wait(format!("the node of pod {} is also being drained", other.metadata.name))
         }
-        Some(other) => wait(format!("pod {} is not Ready ({})", other.metadata.name, other.not_ready_reason())),
+        Some(other) => {
+            let is_crashing = |one: &&Pod| {
+                one.diagnosis.as_ref().is_some_and(|found| found.waiting.is_some())
+                    && is_unready_for(one, CRASHING_SECONDS, now)
+            };
+            // A replacement that does not exist yet may still succeed.
+            let all_exist = i64::try_from(others.len()).is_ok_and(|count| count >= desired - 1);
+            Some(WaitReason::LastReplica {
+                workload: name.to_owned(),
+                why: format!("pod {} is not Ready ({})", other.metadata.name, other.not_ready_reason()),
+                is_hopeless: all_exist && others.iter().all(is_crashing),
+            })
+        }
         None if others.is_empty() => wait("no replacement exists yet".to_owned()),
         None => None,
     }
+}
+
+fn is_unready_for(pod: &Pod, seconds: i64, now: Timestamp) -> bool {
+    let ready = pod.conditions.iter().find(|condition| condition.kind == "Ready");
+    let since = ready.and_then(|condition| condition.last_transition).or(pod.metadata.created);
+    !pod.is_ready() && since.is_some_and(|since| now.duration_since(since).as_secs() >= seconds)
+}
+
+/// Whether the pod has not been Ready for so long that it is not expected to recover during a drain.
+pub fn is_failing(pod: &Pod, now: Timestamp) -> bool {
+    is_unready_for(pod, FAILING_SECONDS, now)
 }
 
 /// Returns a replica on another node that the drain would wait for in vain. That is the case if this pod is the
@@ -127,14 +155,10 @@ pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Time
     if !is_replaceable(view, entry) || here().count() > 1 {
         return None;
     }
-    let is_failing = |other: &&Pod| {
-        let ready = other.conditions.iter().find(|condition| condition.kind == "Ready");
-        let since = ready.and_then(|condition| condition.last_transition).or(other.metadata.created);
-        !other.is_ready() && since.is_some_and(|since| now.duration_since(since).as_secs() >= FAILING_SECONDS)
-    };
-    let others = elsewhere(view, pod, view.facts.other_pods.good());
+    // Without a target, `target_pods` has the pods of all nodes.
+    let others = elsewhere(view, pod, view.facts.other_pods.good().chain(view.facts.target_pods.good()));
     let is_replica = |other: &&Pod| other.controller == pod.controller && other.node_name.is_some();
-    others.iter().copied().find(is_replica).filter(|_| others.iter().all(is_failing))
+    others.iter().copied().find(is_replica).filter(|_| others.iter().all(|other| is_failing(other, now)))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use crate::facts::{Facts, Item, Node, PersistentVolume, Pod, Taint};
 /// Whether no other node admits the pod's replacement, so that it stays Pending until the node is uncordoned.
 ///
 /// Only lasting constraints count: node selectors, node affinity, taints and volumes. Unreadable data pins nothing.
-pub(super) fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
+pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
     let Some(nodes) = facts.nodes.known() else { return false };
     let volumes: Vec<&PersistentVolume> = volumes_of(pod, facts).collect();
     !nodes.iter().any(|item| match item {

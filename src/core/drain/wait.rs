@@ -87,6 +87,8 @@ pub enum WaitReason {
         workload: String,
         /// Why no other replica counts.
         why: String,
+        /// All other replicas have been crashing for so long that the drain should give up.
+        is_hopeless: bool,
     },
     /// Another DNS pod is being evicted.
     Dns,

@@ -59,6 +59,10 @@ pub struct Volume {
     pub node_selector: Vec<String>,
     /// `spec.diskSelector`: the tags that a disk needs to host a replica.
     pub disk_selector: Vec<String>,
+    /// `spec.image`, in 1.5 `spec.engineImage`: the engine image.
+    pub image: String,
+    /// `spec.backingImage`; empty if it has none.
+    pub backing_image: String,
     /// `spec.dataLocality`: disabled, best-effort or strict-local.
     pub data_locality: String,
     /// `spec.offlineRebuilding` (1.9): enabled, disabled, or ignored (use the global setting).
@@ -120,6 +124,11 @@ impl Source for Volume {
             disk_soft_anti_affinity: text(&spec, "replicaDiskSoftAntiAffinity")?,
             node_selector: spec.strings("nodeSelector")?,
             disk_selector: spec.strings("diskSelector")?,
+            image: match text(&spec, "image")? {
+                image if image.is_empty() => text(&spec, "engineImage")?,
+                image => image,
+            },
+            backing_image: text(&spec, "backingImage")?,
             data_locality: text(&spec, "dataLocality")?,
             offline_rebuilding: text(&spec, "offlineRebuilding")?,
             actual_size: status.optional_i64("actualSize")?.unwrap_or_default(),
@@ -154,6 +163,30 @@ impl Volume {
     /// them.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind.eq_ignore_ascii_case(kind))
+    }
+}
+
+/// A backing image. Its selectors also restrict the replicas of the volumes that use it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackingImage {
+    /// Name.
+    pub metadata: MinimalMetadata,
+    /// `spec.nodeSelector`: the tags that a node needs.
+    pub node_selector: Vec<String>,
+    /// `spec.diskSelector`: the tags that a disk needs.
+    pub disk_selector: Vec<String>,
+}
+
+impl Source for BackingImage {
+    const SPEC: SourceSpec = spec(SourceId::LonghornBackingImages, "BackingImage", "backingimages");
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let spec = root.object("spec")?;
+        Ok(Self {
+            metadata: MinimalMetadata::of(root)?,
+            node_selector: spec.strings("nodeSelector")?,
+            disk_selector: spec.strings("diskSelector")?,
+        })
     }
 }
 

@@ -15,6 +15,14 @@ pub struct Service {
     pub selector: BTreeMap<String, String>,
     /// `spec.clusterIP`; empty if not set.
     pub cluster_ip: String,
+    /// Whether `spec.type` is `ExternalName`. Such a Service is a DNS alias and has no endpoints.
+    pub is_external_name: bool,
+}
+
+impl Service {
+    /// The source for the Services of webhooks. [`crate::gates::follow_up`] narrows it.
+    pub const OF_WEBHOOKS: SourceSpec =
+        SourceSpec { id: SourceId::WebhookServices, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
 }
 
 impl Source for Service {
@@ -36,6 +44,7 @@ impl Source for Service {
             metadata: Metadata::of(root)?,
             selector: spec.string_map("selector")?,
             cluster_ip: spec.optional_str("clusterIP")?.unwrap_or_default().to_owned(),
+            is_external_name: spec.optional_str("type")? == Some("ExternalName"),
         })
     }
 }

@@ -16,6 +16,7 @@ pub struct Webhooks {
 
 /// A webhook with `failurePolicy: Fail`.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "a webhook can match any combination of requests")]
 pub struct FailClosedWebhook {
     /// `name`
     pub name: String,
@@ -27,6 +28,10 @@ pub struct FailClosedWebhook {
     pub on_create: bool,
     /// Whether it is called for the Binding or the Eviction of a pod. These objects have no labels.
     pub on_subresource: bool,
+    /// Whether it is called when a kubelet reports a pod's status or removes a terminated pod.
+    pub on_kubelet: bool,
+    /// Whether it is called for a change of a Node, such as a cordon.
+    pub on_cordon: bool,
     /// `namespaceSelector`
     pub namespace_selector: LabelSelector,
     /// `objectSelector`
@@ -39,7 +44,12 @@ pub struct FailClosedWebhook {
 impl FailClosedWebhook {
     /// Whether it can reject the eviction of a pod or its replacement.
     pub const fn affects_pods(&self) -> bool {
-        self.on_create || self.on_subresource
+        self.on_create || self.on_subresource || self.on_kubelet
+    }
+
+    /// Whether it can reject any request that a drain depends on.
+    pub const fn affects_drain(&self) -> bool {
+        self.affects_pods() || self.on_cordon
     }
 
     /// Whether its namespace selector depends on more than the name of the namespace.
@@ -69,12 +79,15 @@ impl FailClosedWebhook {
             exempts_own_namespace |=
                 expression.contains('!') && expression.split(['"', '\'']).any(|literal| literal == namespace);
         }
-        let on_subresource = matches_create(webhook, "binding")? || matches_create(webhook, "eviction")?;
+        let on_pod = |operation, subresource| has_rule(webhook, operation, "pods", subresource);
+        let on_subresource = on_pod("CREATE", "binding")? || on_pod("CREATE", "eviction")?;
         Ok(Self {
             name: webhook.str("name")?.to_owned(),
             namespace: namespace.to_owned(),
             service: service.str("name")?.to_owned(),
-            on_create: matches_create(webhook, "")?,
+            on_create: on_pod("CREATE", "")?,
+            on_kubelet: on_pod("DELETE", "")? || on_pod("UPDATE", "status")?,
+            on_cordon: has_rule(webhook, "UPDATE", "nodes", "")?,
             on_subresource: on_subresource && object_selector.matches(&BTreeMap::new()),
             namespace_selector: selector("namespaceSelector")?,
             object_selector,
@@ -83,20 +96,20 @@ impl FailClosedWebhook {
     }
 }
 
-/// Whether a rule matches `CREATE` of a pod's subresource, or of the pod if `subresource` is empty. Follows the API
+/// Whether a rule matches an operation on `pods` or `nodes`, or on a subresource unless that is empty. Follows the API
 /// server's `webhook/predicates/rules`, where `pods/*` also matches the pod itself.
-fn matches_create(webhook: &Fields<'_>, subresource: &str) -> Result<bool, Malformed> {
+fn has_rule(webhook: &Fields<'_>, operation: &str, resource: &str, subresource: &str) -> Result<bool, Malformed> {
     let fits = |pattern: &str, value: &str| pattern == "*" || pattern == value;
     for rule in webhook.objects("rules")? {
         let has = |key: &str, value: &str| rule.strings(key).map(|all| all.iter().any(|one| fits(one, value)));
         let has_resource = rule.strings("resources")?.iter().any(|entry| {
-            let (resource, sub) = entry.split_once('/').unwrap_or((entry.as_str(), ""));
-            fits(resource, "pods") && fits(sub, subresource)
+            let (main, sub) = entry.split_once('/').unwrap_or((entry.as_str(), ""));
+            fits(main, resource) && fits(sub, subresource)
         });
-        let is_namespaced = rule.optional_str("scope")? != Some("Cluster");
+        let other_scope = if resource == "nodes" { "Namespaced" } else { "Cluster" };
         if has_resource
-            && is_namespaced
-            && has("operations", "CREATE")?
+            && rule.optional_str("scope")? != Some(other_scope)
+            && has("operations", operation)?
             && has("apiGroups", "")?
             && has("apiVersions", "v1")?
         {

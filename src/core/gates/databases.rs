@@ -34,6 +34,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use super::support::batch::{AffectedIndex, Affects, nodes_that};
+use super::support::reading::require_readable;
 use super::support::storage::{NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
@@ -48,6 +49,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::CnpgPods,
         SourceId::CnpgOperators,
         SourceId::DatabasePods,
+        SourceId::PersistentVolumes,
     ],
     reasons: &[
         Reason::DatabasePrimaryCannotMove,
@@ -64,7 +66,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn unused_at(moment: Moment) -> &'static [SourceId] {
-    if moment == Moment::Start { &[] } else { &[SourceId::CnpgOperators] }
+    if moment == Moment::Start { &[] } else { &[SourceId::CnpgOperators, SourceId::PersistentVolumes] }
 }
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
@@ -72,7 +74,9 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut apart = BTreeSet::new();
     for source in GATE.reads {
         let pods = match source {
-            SourceId::Nodes | SourceId::CnpgClusters | SourceId::CnpgOperators => continue,
+            SourceId::Nodes | SourceId::CnpgClusters | SourceId::CnpgOperators | SourceId::PersistentVolumes => {
+                continue;
+            }
             SourceId::CnpgPods => &input.facts.cnpg_pods,
             SourceId::DatabasePods => &input.facts.database_pods,
             // An unrecognized source could tie a database to any node.
@@ -115,6 +119,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         if needs_operator && input.moment == Moment::Start {
             operator::check(&mut draft, input);
+            require_readable(&mut draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
         }
     }
     let all = crate::text::count(clusters.len(), "PostgreSQL cluster");

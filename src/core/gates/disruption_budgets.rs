@@ -5,9 +5,9 @@
 //!   Several pinned pods of a StatefulSet without a budget block too.
 //! - A budget that is only exhausted right now warns, because the drain waits for it until its deadline. Budgets that
 //!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
+//! - A budget blocks if it is used up by pods on other nodes that have been failing for ten minutes.
 //! - A budget that an operator must relax blocks if the operator will not.
-//! - A workload's last Ready replica blocks if the others are failing. This uses only pods that are listed anyway; the
-//!   drain keeps the replica in any case.
+//! - A workload's last Ready replica blocks if the others are failing.
 //! - A pod that is stuck terminating blocks if a drain would wait for it.
 //!
 //! Why: a node that can never be drained would be cordoned, partly drained and rolled back every night
@@ -31,9 +31,12 @@ use std::collections::BTreeSet;
 
 use super::support::drain;
 use super::support::listing::{read_built_in, report_missing_field};
+use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
-use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry, failing_sibling};
+use crate::drain::{
+    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry, failing_sibling, is_failing,
+};
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -92,6 +95,10 @@ fn check(input: &GateInput<'_>) -> Finding {
     for budget in plan.budgets_with(BudgetVerdict::Now).chain(plan.budgets_with(BudgetVerdict::Waves)) {
         if let Some((reason, why)) = operators::obstacle(input, &view, budget) {
             draft.block(reason, format!("budget {}/{}: {why}", budget.namespace, budget.name), evidence(budget));
+        } else if let Some(pod) = lasting_cause(input, budget) {
+            let message =
+                format!("{}; pod {} is failing ({})", describe(budget), pod.metadata.name, pod.not_ready_reason());
+            draft.block(Reason::DisruptionBudgetExhausted, message, evidence(budget));
         } else if budget.verdict == BudgetVerdict::Now && !is_checked_by_another_gate(input, budget) {
             draft.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
         }
@@ -99,6 +106,27 @@ fn check(input: &GateInput<'_>) -> Finding {
     check_last_replicas(&mut draft, input, &view);
     stuck::check(&mut draft, input, &view);
     draft.finish(plan.verdict_line())
+}
+
+/// Returns a failing pod on another node, if such pods use up the budget even when all others are healthy.
+fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a Pod> {
+    let is_exhausted = summary.verdict == BudgetVerdict::Now && summary.operator.is_none();
+    let budget = budget_of(input, summary).filter(|one| is_exhausted && one.is_observed())?;
+    let is_cause = |pod: &&Pod| {
+        let is_active = !pod.is_finished() && !pod.is_terminating();
+        is_active
+            && pod.node_name.as_deref() != Some(input.target)
+            && is_failing(pod, input.now)
+            && budget.covers(&pod.metadata)
+    };
+    let failing: Vec<&Pod> = input.facts.other_pods.good().filter(is_cause).collect();
+    let spare = budget.expected_pods - budget.desired_healthy;
+    failing.first().copied().filter(|_| i64::try_from(failing.len()).is_ok_and(|count| count >= spare))
+}
+
+fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a PodDisruptionBudget> {
+    let mut all = input.facts.pod_disruption_budgets.good();
+    all.find(|one| one.metadata.namespace == summary.namespace && one.metadata.name == summary.name)
 }
 
 fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
@@ -126,7 +154,8 @@ pub(super) fn related_pods(facts: &Facts) -> impl Iterator<Item = (String, Strin
 /// The pods to list for a budget that covers this pod.
 fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String, String)> {
     let mut found = operators::selections(budget, pod);
-    if budget.may_be_inflated() {
+    let is_used_up = budget.disruptions_allowed < 1 && budget.current_healthy < budget.expected_pods;
+    if budget.may_be_inflated() || is_used_up {
         found.push((budget.metadata.namespace.clone(), String::new()));
     }
     found
@@ -138,6 +167,8 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
         |entry: &PodEntry<'_>| entry.budgets.iter().any(|budget| !selections(budget, entry.pod).is_empty());
     if view.to_evict().any(needs_pods) {
         read_built_in(draft, SourceId::OtherPods, &input.facts.other_pods);
+    } else if view.to_evict().any(|entry| entry.guarded) {
+        require_readable(draft, SourceId::OtherPods, &input.facts.other_pods);
     }
     let mut queues = BTreeSet::new();
     if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {
@@ -155,8 +186,7 @@ const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
 
 /// Whether the budget is at zero by design, has its desired healthy pods, and its responsible gate is enabled.
 fn is_checked_by_another_gate(input: &GateInput<'_>, assessment: &BudgetSummary) -> bool {
-    let mut all = input.facts.pod_disruption_budgets.good();
-    let budget = all.find(|one| one.metadata.namespace == assessment.namespace && one.metadata.name == assessment.name);
+    let budget = budget_of(input, assessment);
     let satisfied = budget.filter(|one| one.is_observed() && one.current_healthy >= one.desired_healthy);
     let Some(selector) = satisfied.and_then(|one| one.selector.as_ref()) else { return false };
     AT_ZERO_BY_DESIGN.iter().any(|(key, value, gate)| {

@@ -19,7 +19,8 @@
 //! Longhorn node that is not Ready accepts no replicas and never finishes a drain.
 //!
 //! Source of truth: `longhorn.io/v1beta2` nodes, instancemanagers, volumeattachments, volumes, replicas, engines and
-//! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes and the target's pods.
+//! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes and the target's pods;
+//! backingimages and the DaemonSets of engine images.
 //!
 //! Scopes: all. The drain checks apply only to strategy drain.
 //!
@@ -58,17 +59,24 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::LonghornNodes,
         SourceId::LonghornInstanceManagers,
         SourceId::LonghornAttachments,
+        SourceId::LonghornBackingImages,
+        SourceId::DaemonSets,
+        SourceId::DaemonPods,
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
     doc: "Longhorn's nodes, instance managers and disks are healthy; Longhorn will allow the drain",
     check,
     options: Options {
-        unused_at: |moment| if moment == Moment::Start { &[] } else { &[SourceId::TargetPods] },
+        unused_at: |moment| if moment == Moment::Start { &[] } else { AT_START_ONLY },
         batch: Batch::Custom(check_each),
         ..Options::DEFAULT
     },
 };
+
+/// Sources that only the checks at the start need.
+const AT_START_ONLY: &[SourceId] =
+    &[SourceId::TargetPods, SourceId::LonghornBackingImages, SourceId::DaemonSets, SourceId::DaemonPods];
 
 /// In order of importance. The first reason that applies supplies the message.
 const REASONS: &[Reason] = &[

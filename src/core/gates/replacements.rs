@@ -3,7 +3,8 @@
 //! Checks:
 //! - Start, cordoned and handover: the controller manager and the scheduler are running.
 //! - Start: no fail-closed webhook would reject the replacements, now or once its own pods are evicted. The nodes that
-//!   can receive the replacements have the storage, DNS and network services that they need.
+//!   can receive the replacements have the storage, DNS and network services that they need. The ReplicaSets of the
+//!   evicted pods can create pods, and Longhorn's attacher runs.
 //! - Settle and post-check: the same for any pod on any node. A failure that existed at the start only warns.
 //!
 //! Why: running pods need none of these, so a cluster looks healthy without them until the first eviction
@@ -15,10 +16,12 @@
 //! When unknown: a needed list cannot be read or has a malformed object. If a dump has no Namespaces, a webhook that
 //! selects namespaces by label is reported as not evaluated.
 //!
-//! Runbooks: `runbooks/ControlLoopDown.md`, `WebhookUnavailable.md`, `WebhookOnlyOnTarget.md`, `NodeServiceNotReady.md`
+//! Runbooks: `runbooks/ControlLoopDown.md`, `WebhookUnavailable.md`, `WebhookOnlyOnTarget.md`,
+//! `NodeServiceNotReady.md`, `PodCreationRejected.md`
 
 mod admission;
 mod control_loops;
+pub(super) mod controllers;
 pub(super) mod node_services;
 #[cfg(test)]
 mod tests;
@@ -28,6 +31,8 @@ use super::support::reading::was_failing;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::PodEntry;
+use crate::mutant;
+use controllers::Failing;
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -44,13 +49,17 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::ValidatingWebhooks,
         SourceId::MutatingWebhooks,
         SourceId::WebhookEndpoints,
+        SourceId::WebhookServices,
         SourceId::Namespaces,
+        SourceId::ReplicaSets,
+        SourceId::OtherPods,
     ],
     reasons: &[
         Reason::ControlLoopDown,
         Reason::WebhookUnavailable,
         Reason::WebhookOnlyOnTarget,
         Reason::NodeServiceNotReady,
+        Reason::PodCreationRejected,
     ],
     default_policy: Policy::Require,
     doc: "evicted pods can be replaced: scheduler, controller manager, admission webhooks and node services work",
@@ -60,7 +69,9 @@ pub(super) const GATE: GateSpec = GateSpec {
 
 fn unused_at(moment: Moment) -> &'static [SourceId] {
     match (moment, GATE.reads) {
-        (Moment::Settle, _) => &[SourceId::TargetPods, SourceId::PodDisruptionBudgets],
+        (Moment::Settle, _) => {
+            &[SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::ReplicaSets, SourceId::OtherPods]
+        }
         (Moment::Cordoned | Moment::Handover, [SourceId::Nodes, SourceId::Leases, rest @ ..]) => rest,
         _ => &[],
     }
@@ -80,30 +91,34 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.strategy == Strategy::CordonOnly {
         return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none needs a replacement");
     }
+    mutant!(IgnoresReplacements => return draft.finish("not checked"));
     control_loops::check(&mut draft, input);
     if matches!(input.moment, Moment::Cordoned | Moment::Handover) {
         return draft.finish("no control loop has stopped");
     }
     let webhooks = admission::read(&mut draft, input);
     let services = node_services::read(&mut draft, input);
+    let failing = if input.moment == Moment::Start { Failing::read(&mut draft, input) } else { Failing::default() };
     if input.moment == Moment::Settle {
         admission::check(&mut draft, input, &webhooks, Pods::Any);
         node_services::check(&mut draft, input, &services, Pods::Any);
-    } else if !(webhooks.is_empty() && services.is_empty())
+    } else if !(webhooks.is_empty() && services.is_empty() && failing.is_empty())
         && let Some(view) = drain::classify_pods(&mut draft, input)
     {
         let evicted: Vec<&PodEntry<'_>> = view.to_evict().filter(|entry| entry.pod.controller.is_some()).collect();
         admission::check(&mut draft, input, &webhooks, Pods::Evicted(&evicted));
         node_services::check(&mut draft, input, &services, Pods::Evicted(&evicted));
+        failing.check(&mut draft, input, &evicted);
     }
     draft.finish("no control loop, webhook or node service prevents new pods from starting")
 }
 
-/// Without pod webhooks or incomplete node services, the finding is the same for every target.
+/// Without pod webhooks, incomplete node services or failing controllers, the finding is the same for every target.
 fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
     let mut scratch = Draft::new(GateId::Replacements, no_target);
-    let is_uniform =
-        admission::read(&mut scratch, no_target).is_empty() && node_services::read(&mut scratch, no_target).is_empty();
+    let is_uniform = admission::read(&mut scratch, no_target).is_empty()
+        && node_services::read(&mut scratch, no_target).is_empty()
+        && Failing::read(&mut scratch, no_target).is_empty();
     is_uniform.then(|| vec![check(no_target); inputs.len()])
 }
 

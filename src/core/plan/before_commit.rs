@@ -98,7 +98,7 @@ pub(super) fn draining(run: &mut Run<'_>) {
         DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
         // The next poll is already scheduled.
         DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
-        DrainState::Impossible(why) => run.back_out(Outcome::EvictionsRefused, Phase::Failed, why),
+        DrainState::Impossible(outcome, why) => run.back_out(outcome, Phase::Failed, why),
     }
 }
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use super::Effect;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::api::record::DrainRecord;
-use crate::api::{Phase, Time, after};
+use crate::api::{Outcome, Phase, Time, after};
 use crate::drain::{
     DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, WaitReason, WaitingPod, Warning, WarningKind,
     next_step,
@@ -30,8 +30,8 @@ pub(super) enum DrainState {
     Empty,
     /// The evictions to send now, possibly none, and what the drain waits for.
     InProgress(Vec<Eviction>, DrainTriggers),
-    /// No eviction will ever be accepted.
-    Impossible(String),
+    /// The drain cannot finish, so the run backs out with this outcome and message.
+    Impossible(Outcome, String),
 }
 
 /// The node's pods, except the helper pods of this run.
@@ -89,9 +89,15 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
     if let Some(at) = found.wake_at {
         run.wake_at = run.wake_at.min(at.max(run.input.now));
     }
-    match found.fatal {
-        Some(why) => DrainState::Impossible(why),
-        None => DrainState::InProgress(found.send, found.triggers),
+    let hopeless =
+        found.waiting.iter().find(|one| matches!(one.why, WaitReason::LastReplica { is_hopeless: true, .. }));
+    match (found.fatal, hopeless) {
+        (Some(why), _) => DrainState::Impossible(Outcome::EvictionsRefused, why),
+        (None, Some(pod)) => {
+            let why = format!("the drain cannot finish in time: {}/{} {}", pod.namespace, pod.name, pod.why);
+            DrainState::Impossible(Outcome::DrainDeadline, why)
+        }
+        (None, None) => DrainState::InProgress(found.send, found.triggers),
     }
 }
 

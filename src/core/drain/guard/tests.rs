@@ -130,3 +130,26 @@ fn dns_pods_leave_one_at_a_time() {
         assert_eq!(found, format!("[{sent}] b waits for another DNS pod to leave"));
     }
 }
+
+#[test]
+fn wait_is_hopeless_once_all_replacements_have_crashed_for_five_minutes() {
+    let rows = [
+        ("crashing", "ImagePullBackOff", "2026-11-30T00:55:00Z", 2, true),
+        ("not for long", "ImagePullBackOff", "2026-11-30T00:55:01Z", 2, false),
+        ("only slow", "ContainerCreating", "2026-11-30T00:00:00Z", 2, false),
+        ("another replacement is due", "CrashLoopBackOff", "2026-11-30T00:00:00Z", 3, false),
+    ];
+    for (row, reason, since, replicas, expected) in rows {
+        let other = replacement(json!({"status": {
+            "conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": since}],
+            "containerStatuses": [{"name": "main", "restartCount": 0, "state": {"waiting": {"reason": reason}}}]}}));
+        let mut facts = facts(vec![web("b")], &[other]);
+        facts.replica_sets = known(&[workload("web", replicas, 1)]);
+        let step = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
+        let why = &step.waiting[0].why;
+        assert!(
+            matches!(why, WaitReason::LastReplica { is_hopeless, .. } if *is_hopeless == expected),
+            "{row}: {why:?}"
+        );
+    }
+}

@@ -1,6 +1,7 @@
 //! Checks one CloudNativePG cluster at one moment.
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
+use crate::drain::is_pinned;
 use crate::facts::cnpg::Cluster;
 use crate::facts::{Pod, TriState};
 use crate::gates::support::storage::NodeIndex;
@@ -74,6 +75,27 @@ impl<'a> ClusterCheck<'a> {
         if self.instances.iter().any(|pod| self.may_be_on_target(pod) && self.is_primary(pod)) {
             self.check_primary_can_move(draft);
         }
+        self.check_pinned(draft);
+    }
+
+    /// The hand-over tolerates one missing instance, and an instance that can run only on the target stays down.
+    fn check_pinned(&self, draft: &mut Draft<'_>) {
+        let (input, instances) = (self.input, self.cluster.instances);
+        let here = self.instances.iter().filter(|pod| pod.node_name.as_deref() == Some(input.target));
+        let pinned = here.filter(|pod| is_pinned(pod, input.target, input.facts)).count();
+        let left = instances - i64::try_from(pinned).unwrap_or(instances);
+        // Without an instance elsewhere, the check of the primary decides whether the outage is accepted.
+        if input.strategy == Strategy::CordonOnly || pinned < 2 || left < 1 {
+            return;
+        }
+        let message = format!(
+            "{pinned} of the {instances} instances of PostgreSQL cluster {} can run only on {}, so the drain leaves {left}",
+            self.name(),
+            input.target
+        );
+        let evidence =
+            Evidence::new(&self.object, "status.readyInstances", left.to_string(), (instances - 1).to_string());
+        draft.block(Reason::DatabaseIncomplete, message, evidence);
     }
 
     fn check_handover(&self, draft: &mut Draft<'_>) {

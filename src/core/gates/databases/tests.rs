@@ -486,6 +486,25 @@ fn instance_on_the_target_needs_the_operator() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn at_most_one_instance_may_be_pinned_to_the_target() {
+    fn pin(world: &mut World) {
+        for pod in world.of(SourceId::CnpgPods) {
+            pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": pod["spec"]["nodeName"]});
+        }
+    }
+    fn two_here() -> World {
+        spread(&["worker2", "worker2", "worker1"])
+    }
+    const ROWS: &[Row] = &[
+        ("one", three, pin, start, Status::Pass, Reason::Passed, "can tolerate"),
+        ("two", two_here, pin, start, Status::Block, Reason::DatabaseIncomplete, "2 of the 3 instances"),
+        ("two that can move", two_here, |_| {}, start, Status::Pass, Reason::Passed, "can tolerate"),
+    ];
+    TABLE.check(ROWS);
+}
+
+#[test]
 fn checks_depend_on_the_moment() {
     TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
 }

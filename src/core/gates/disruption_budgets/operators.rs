@@ -22,8 +22,10 @@ impl Component {
         ["app", "name", "app.kubernetes.io/name"].map(|key| (key, self.name)).into_iter().chain(self.label)
     }
 
+    /// The pod's name also counts, because a chart can override its labels.
     fn runs_in(&self, pod: &Pod) -> bool {
-        self.labels().any(|(key, value)| pod.metadata.labels.get(key).is_some_and(|found| found == value))
+        let has_name = pod.deployment().is_some_and(|name| name.ends_with(self.name));
+        has_name || self.labels().any(|(key, value)| pod.metadata.labels.get(key).is_some_and(|found| found == value))
     }
 }
 

@@ -245,6 +245,13 @@ fn zalando(world: &mut World, operator: &str, standby: &str) {
     other(world, "web-c", "web", standby);
 }
 
+/// Leaves only its ReplicaSet to identify the operator's pod.
+fn relabel(world: &mut World, replica_set: &str) {
+    let metadata = &mut world.named(OtherPods, "operator")["metadata"];
+    metadata["labels"] = json!({"pod-template-hash": "5c"});
+    metadata["ownerReferences"][0]["name"] = json!(replica_set);
+}
+
 fn strimzi(world: &mut World) {
     single(world, ("strimzi.io/cluster", "kafka"), budget("web", 3, 3, 3));
     other(world, "operator", "strimzi-cluster-operator", "Running");
@@ -275,6 +282,7 @@ fn drains_that_cannot_finish_block() {
         ("a finished pod elsewhere", |w| { other(w, "old", "web", "Succeeded"); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Block, Permanent, "not counting 1 finished"),
         ("a finished pod and a spare one", |w| { other(w, "old", "web", "Failed"); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 2, 3); }, start, Pass, Passed, ""),
         ("a starting pod elsewhere", |w| { other(w, "new", "web", "Pending"); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Warn, Exhausted, ""),
+        ("a failing pod elsewhere", |w| { other(w, "new", "web", "Pending"); w.named(OtherPods, "new")["metadata"]["creationTimestamp"] = json!(ago(600)); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Block, Exhausted, "pod new is failing"),
         ("unreadable pods elsewhere", |w| w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3), |case| case.facts.other_pods = failed(FailureKind::Timeout), Unknown, ObservationFailed, "other-pods"),
 
         ("terminating", |w| terminating(w, 599, "Running"), start, Pass, Passed, ""),
@@ -289,6 +297,8 @@ fn drains_that_cannot_finish_block() {
         ("a user's budget over a Rook pod", |w| single(w, ("rook_cluster", "shop"), budget("web", 1, 1, 1)), start, Block, Permanent, ""),
         ("a Zalando leader", |w| zalando(w, "Running", "Running"), start, Warn, Exhausted, "switches over"),
         ("without its operator", |w| zalando(w, "Pending", "Running"), start, Block, OperatorCannotMovePod, "operators/operator is not Ready"),
+        ("its operator has other labels", |w| { zalando(w, "Running", "Running"); relabel(w, "db-postgres-operator-5c"); }, start, Warn, Exhausted, "switches over"),
+        ("only its web interface runs", |w| { zalando(w, "Running", "Running"); relabel(w, "postgres-operator-ui-5c"); }, start, Block, OperatorCannotMovePod, "has no pod"),
         ("without a standby", |w| zalando(w, "Running", "Pending"), start, Block, OperatorCannotMovePod, "no Ready standby"),
         ("Strimzi", |w| { strimzi(w); other(w, "cleaner", "strimzi-drain-cleaner", "Running"); }, start, Warn, Exhausted, ""),
         ("without Drain Cleaner", strimzi, start, Block, OperatorCannotMovePod, "strimzi-drain-cleaner has no pod"),
@@ -321,4 +331,14 @@ fn last_ready_replica_blocks_while_the_others_are_failing() {
         ("Ready", |w| with(w, "Running", 600), start, Status::Pass, Reason::Passed, ""),
     ];
     TABLE.check(&rows);
+}
+
+#[test]
+fn lists_the_other_replicas_of_a_pod_without_a_budget() {
+    let mut world = world();
+    world.of(PodDisruptionBudgets).clear();
+    let mut case = world.case();
+    case.settings.workloads.capacity_max_nodes = 0;
+    let found = crate::gates::support::follow_up::selections(OtherPods, &case.facts, &case.settings);
+    assert_eq!(found, [("shop".to_owned(), String::new())]);
 }

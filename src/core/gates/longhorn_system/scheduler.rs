@@ -1,11 +1,12 @@
 //! Predicts whether Longhorn can reuse a failed replica or schedule a new one.
 //!
 //! The rules follow `CheckAndReuseFailedReplica` and `FindDiskCandidates` in longhorn-manager's
-//! `scheduler/replica_scheduler.go`. Engine images and backing images are not read, so their rules are missing.
+//! `scheduler/replica_scheduler.go`.
 
 use std::collections::BTreeMap;
 
 use super::super::support::longhorn_settings::Setting;
+use super::super::support::storage::runs_engine_image;
 use super::system::System;
 use crate::api::{Evidence, Status};
 use crate::facts::longhorn::{Disk, DiskSpace, Node, Replica, Volume};
@@ -185,10 +186,22 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         if node.eviction_requested {
             return Err(on_node(node, "spec.evictionRequested", "true", "false"));
         }
-        if let Some(wanted) = self.tag_mismatch(volume, &node.tags, &volume.node_selector, "node")? {
+        let of_image = self.system.backing_image(volume).map(|image| image.node_selector.as_slice());
+        if let Some(wanted) = self.tag_mismatch(volume, &node.tags, (&volume.node_selector, of_image), "node")? {
             return Err(on_node(node, "spec.tags", format!("[{}]", node.tags.join(", ")), &wanted));
         }
+        self.check_engine_image(volume, &node.metadata.name)?;
         if self.system.is_target(&node.metadata.name) { self.check_manager_returns() } else { Ok(()) }
+    }
+
+    /// An engine image counts as deployed on the nodes on which its DaemonSet has a Ready pod (`syncNodeDeploymentMap`).
+    fn check_engine_image(&self, volume: &Volume, node: &str) -> Result<(), Obstacle> {
+        let mut images = self.system.incomplete_images.iter();
+        let Some((set, _)) = images.find(|(set, ready)| runs_engine_image(volume, set) && !ready.contains(node)) else {
+            return Ok(());
+        };
+        let object = format!("DaemonSet {}", set.metadata.full_name());
+        Err(obstacle(object, format!("the engine image on {node}"), "not Ready", "Ready"))
     }
 
     /// A new instance manager pod gets the current node selector, even if the running pod has an older one.
@@ -220,26 +233,34 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         if !disk.kind.is_empty() && disk.kind != kind && !in_use() {
             return Err(on_node(node, field("diskType"), &disk.kind, kind));
         }
-        if let Some(wanted) = self.tag_mismatch(volume, &disk.tags, &volume.disk_selector, "disk")? {
+        let of_image = self.system.backing_image(volume).map(|image| image.disk_selector.as_slice());
+        if let Some(wanted) = self.tag_mismatch(volume, &disk.tags, (&volume.disk_selector, of_image), "disk")? {
             return Err(on_node(node, field("tags"), format!("[{}]", disk.tags.join(", ")), &wanted));
         }
         check_condition(node, disk, "Ready")
     }
 
-    /// Describes the expected tags if those of a node or disk do not satisfy the volume's selector.
+    /// Describes the expected tags if those of a node or disk do not satisfy the selectors of the volume and of its
+    /// backing image.
     fn tag_mismatch(
         &self,
         volume: &Volume,
         tags: &[String],
-        selector: &[String],
+        (own, of_image): (&[String], Option<&[String]>),
         kind: &str,
     ) -> Result<Option<String>, Obstacle> {
-        if selector.is_empty() && !tags.is_empty() {
-            let name = format!("allow-empty-{kind}-selector-volume");
-            return Ok((!self.flag(&name, volume, true)?).then(|| format!("no tags ({name} is false)")));
+        for (selector, owner) in [(own, "volume")].into_iter().chain(of_image.map(|one| (one, "backing image"))) {
+            if selector.is_empty() && !tags.is_empty() {
+                let name = format!("allow-empty-{kind}-selector-volume");
+                if !self.flag(&name, volume, true)? {
+                    return Ok(Some(format!("no tags ({name} is false)")));
+                }
+            }
+            if !selector.iter().all(|tag| tags.contains(tag)) {
+                return Ok(Some(format!("[{}] (spec.{kind}Selector of the {owner})", selector.join(", "))));
+            }
         }
-        let matches = selector.iter().all(|tag| tags.contains(tag));
-        Ok((!matches).then(|| format!("[{}] (spec.{kind}Selector of the volume)", selector.join(", "))))
+        Ok(None)
     }
 
     /// Checks that the disk keeps its minimum of free space after it receives `bytes`.

@@ -6,11 +6,12 @@ use jiff::Timestamp;
 
 use super::super::support::longhorn_settings::LonghornSettings;
 use super::super::support::nodes::others;
-use super::super::support::storage::{List, NodeIndex, required};
+use super::super::support::reading::require_readable;
+use super::super::support::storage::{List, NodeIndex, is_engine_image, required};
 use super::super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
-use crate::facts::longhorn::{Attachment, Engine, InstanceManager, Node, Replica, Volume};
-use crate::facts::{Condition, Item, Listed, Pod, TriState};
+use crate::facts::longhorn::{Attachment, BackingImage, Engine, InstanceManager, Node, Replica, Volume};
+use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, TriState};
 
 /// A problem that the gate found.
 #[derive(Debug)]
@@ -69,6 +70,9 @@ pub(super) struct System<'a> {
     pub members: BTreeMap<&'a str, &'a Node>,
     pub managers: List<'a, InstanceManager>,
     pub settings: LonghornSettings<'a>,
+    /// The engine images that some node lacks, each with the nodes that have it. Read only at the start.
+    pub incomplete_images: Vec<(&'a DaemonSet, BTreeSet<&'a str>)>,
+    backing_images: Vec<&'a BackingImage>,
     /// By volume, like `replicas`.
     attachments: Groups<'a, Attachment>,
     volumes: BTreeMap<&'a str, &'a Volume>,
@@ -103,6 +107,8 @@ impl<'a> System<'a> {
             members: members.into_iter().map(|member| (member.metadata.name.as_str(), member)).collect(),
             managers: or_empty(None),
             settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(draft, input) },
+            incomplete_images: Vec::new(),
+            backing_images: Vec::new(),
             attachments: Groups::none(),
             volumes: BTreeMap::new(),
             replicas: Groups::none(),
@@ -136,6 +142,10 @@ impl<'a> System<'a> {
         }
         if input.moment == Moment::Start {
             system.budgets = budgets(draft, input);
+            system.incomplete_images = incomplete_images(draft, input);
+            if system.volumes.values().any(|volume| !volume.backing_image.is_empty()) {
+                system.backing_images = backing_images(draft, input);
+            }
         }
         if input.moment == Moment::Start && input.strategy == Strategy::Drain {
             let pods = or_empty(required(draft, SourceId::TargetPods, &facts.target_pods, "the node is drained")).items;
@@ -183,6 +193,11 @@ impl<'a> System<'a> {
     /// The volume of an engine, if both exist.
     pub fn volume_of_engine(&self, engine: &str) -> Option<&'a Volume> {
         self.volumes.get(self.engines.get(engine)?.volume.as_str()).copied()
+    }
+
+    /// The backing image of a volume, if it has one that was read.
+    pub fn backing_image(&self, volume: &Volume) -> Option<&'a BackingImage> {
+        self.backing_images.iter().copied().find(|image| image.metadata.name == volume.backing_image)
     }
 
     /// Looks up a volume by name.
@@ -251,6 +266,37 @@ fn budgets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeS
     let namespace = input.settings.longhorn.namespace.as_str();
     let here = list.items.iter().filter(|budget| budget.metadata.namespace == namespace);
     list.complete.then(|| here.map(|budget| budget.metadata.name.as_str()).collect())
+}
+
+fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<(&'a DaemonSet, BTreeSet<&'a str>)> {
+    let facts = input.facts;
+    require_readable(draft, SourceId::DaemonSets, &facts.daemon_sets);
+    let sets: Vec<&DaemonSet> =
+        facts.daemon_sets.good().filter(|set| is_engine_image(set) && set.lacks_pods()).collect();
+    if sets.is_empty() {
+        return Vec::new();
+    }
+    let Some(pods) = required(draft, SourceId::DaemonPods, &facts.daemon_pods, "an engine image lacks pods") else {
+        return Vec::new();
+    };
+    let with_nodes = |set: &'a DaemonSet| {
+        let ready = set.pods_by_node(pods.items.iter().copied().filter(|pod| pod.is_ready()));
+        (set, ready.into_keys().collect())
+    };
+    sets.into_iter().map(with_nodes).collect()
+}
+
+fn backing_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a BackingImage> {
+    let source = SourceId::LonghornBackingImages;
+    match draft.read(source, &input.facts.longhorn_backing_images) {
+        Read::Known(images) => return images,
+        Read::Unreadable | Read::Absent => {}
+        Read::NotQueried => {
+            let message = "the tags of backing images were not evaluated: the input contains no BackingImages";
+            draft.warn(Reason::NotAsked, message, Evidence::new(source.as_str(), "read", "not queried", "a list"));
+        }
+    }
+    Vec::new()
 }
 
 /// Describes a condition that should be True, such as `False (KubernetesNodeNotReady)` or `missing`. Returns `None` if

@@ -9,12 +9,12 @@ use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
 
-/// The fail-closed webhooks that have a rule for pods.
+/// The fail-closed webhooks that have a rule for pods or nodes.
 pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a FailClosedWebhook> {
     let validating = required(draft, SourceId::ValidatingWebhooks, &input.facts.validating_webhooks);
     let mutating = required(draft, SourceId::MutatingWebhooks, &input.facts.mutating_webhooks);
     let all = validating.into_iter().chain(mutating).flatten().flat_map(|one| &one.fail_closed);
-    all.filter(|webhook| webhook.affects_pods()).collect()
+    all.filter(|webhook| webhook.affects_drain()).collect()
 }
 
 /// A Service and the webhooks that it serves.
@@ -34,7 +34,8 @@ pub(super) fn check<'a>(
         return;
     }
     let Some(slices) = required(draft, SourceId::WebhookEndpoints, &input.facts.webhook_endpoints) else { return };
-    let backends = backends(webhooks, &slices);
+    let mut backends = backends(webhooks, &slices);
+    backends.retain(|backend| !(backend.ready.is_empty() && is_external(input, backend)));
     let mut matcher = Matcher { draft, input, namespaces: None, not_evaluated: BTreeSet::new() };
     for backend in backends.iter().filter(|backend| backend.ready.is_empty()) {
         report_unavailable(&mut matcher, backend, pods);
@@ -65,18 +66,35 @@ fn backends<'a>(webhooks: &[&'a FailClosedWebhook], slices: &[&'a EndpointSlice]
     backends
 }
 
+/// Whether the Service is known to be an alias for a host outside the cluster, which maint does not check.
+fn is_external(input: &GateInput<'_>, backend: &Backend<'_>) -> bool {
+    let mut aliases = input.facts.webhook_services.good().filter(|service| service.is_external_name);
+    aliases.any(|service| backend.object == format!("Service {}", service.metadata.full_name()))
+}
+
+/// Whether the webhook is called for the cordon of the target.
+fn intercepts_cordon(input: &GateInput<'_>, webhook: &FailClosedWebhook) -> bool {
+    let mut target = input.facts.nodes.good().filter(|node| node.metadata.name == input.target);
+    webhook.on_cordon && target.any(|node| webhook.object_selector.matches(&node.metadata.labels))
+}
+
 /// Blocks if a webhook without a ready backend applies to the pods, and warns otherwise.
 fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, pods: Pods<'_, 'a>) {
     let input = matcher.input;
     let rejected = backend.webhooks.iter().find_map(|&webhook| {
         let effect = match pods {
+            Pods::Evicted(_) if intercepts_cordon(input, webhook) => {
+                format!("node {} could not be cordoned", input.target)
+            }
+            Pods::Any if !webhook.affects_pods() => return None,
             Pods::Evicted(evicted) => {
                 let pod = evicted.iter().map(|entry| entry.pod).find(|pod| matcher.intercepts(webhook, pod))?;
                 format!("pod {} could not be replaced", pod.metadata.full_name())
             }
             // In a run, the baseline shows whether the failure is new.
             Pods::Any if input.run.is_some() || matcher.intercepts_unlabeled_pods(webhook) => {
-                "it rejects new pods".to_owned()
+                let only_kubelet = !webhook.on_create && !webhook.on_subresource;
+                if only_kubelet { "it rejects the kubelets' changes to pods" } else { "it rejects new pods" }.to_owned()
             }
             Pods::Any => return None,
         };
@@ -173,7 +191,9 @@ impl<'a> Matcher<'_, 'a> {
 
     /// Whether the webhook is called for any request between the eviction and the start of the replacement.
     fn intercepts(&mut self, webhook: &'a FailClosedWebhook, pod: &Pod) -> bool {
-        self.admits(webhook, pod) || (webhook.on_subresource && self.covers(webhook, &pod.metadata.namespace))
+        let by_labels =
+            (webhook.on_create || webhook.on_kubelet) && webhook.object_selector.matches(&pod.metadata.labels);
+        (by_labels || webhook.on_subresource) && self.covers(webhook, &pod.metadata.namespace)
     }
 
     /// Whether the webhook applies to pods that did not opt in, in at least one namespace.

@@ -1,4 +1,5 @@
-//! Checks the DaemonSets that a new pod needs on its node: CSI node plugins, the DNS cache and the Service proxy.
+//! Checks the DaemonSets that a new pod needs on its node: CSI node plugins, Longhorn's engine images, the DNS
+//! cache and the Service proxy.
 //!
 //! The scheduler ignores their health, so one broken node among healthy ones can still receive the replacement.
 
@@ -7,14 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Pods;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{DaemonSet, Node, PersistentVolume, Pod};
-use crate::gates::support::nodes;
 use crate::gates::support::reading::required;
+use crate::gates::support::{nodes, storage};
 use crate::gates::{Draft, GateInput};
 
 /// Names or selector values of the DaemonSets that every pod depends on, from their upstream manifests and charts.
 const FOR_ALL_PODS: [&str; 5] = ["kube-proxy", "node-local-dns", "nodelocaldns", "multus", "rke2-multus"];
 /// Parts of a CSI driver's name that do not identify it.
 const GENERIC_WORDS: [&str; 10] = ["csi", "driver", "storage", "k8s", "kube", "io", "com", "org", "net", "dev"];
+
+/// The name of Longhorn's CSI driver.
+pub(super) const LONGHORN_DRIVER: &str = "driver.longhorn.io";
 
 fn serves_all_pods(set: &DaemonSet) -> bool {
     set.selector.values().chain([&set.metadata.name]).any(|name| FOR_ALL_PODS.contains(&name.as_str()))
@@ -33,14 +37,19 @@ fn settings(set: &DaemonSet) -> impl Iterator<Item = &String> {
 }
 
 /// Whether a DaemonSet looks like a CSI node plugin. node-driver-registrar takes `--kubelet-registration-path`.
-pub(in crate::gates) fn is_csi_plugin(set: &DaemonSet) -> bool {
+fn is_csi_plugin(set: &DaemonSet) -> bool {
     words(&set.metadata.name).any(|word| word == "csi")
         || settings(set).any(|text| text.contains("kubelet-registration-path") || text.contains("/plugins_registry"))
 }
 
+/// Whether volumes can depend on this DaemonSet.
+pub(in crate::gates) fn serves_volumes(set: &DaemonSet) -> bool {
+    is_csi_plugin(set) || storage::is_engine_image(set)
+}
+
 /// Whether pods can depend on this DaemonSet.
 pub(in crate::gates) fn is_node_service(set: &DaemonSet) -> bool {
-    serves_all_pods(set) || is_csi_plugin(set)
+    serves_all_pods(set) || serves_volumes(set)
 }
 
 /// How well a plugin matches a driver. A path or argument with the driver's name outranks any similarity of names.
@@ -66,7 +75,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
     let Some(all_nodes) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
     let Some(daemons) = required(draft, SourceId::DaemonPods, &input.facts.daemon_pods) else { return };
     let mut volumes = Vec::new();
-    if sets.iter().any(|set| is_csi_plugin(set)) {
+    if sets.iter().any(|set| serves_volumes(set)) {
         volumes = required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
     }
     let is_checked = |node: &&Node| !nodes::is_down(node) && !nodes::is_ignored(input.settings, node);
@@ -102,12 +111,17 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
     }
 }
 
-/// The volumes whose driver matches this DaemonSet at least as well as any other.
+/// The volumes that run this engine image, or whose driver matches this DaemonSet at least as well as any other.
 fn served_volumes<'a>(
     input: &GateInput<'_>,
     set: &DaemonSet,
     volumes: &[&'a PersistentVolume],
 ) -> Vec<&'a PersistentVolume> {
+    if storage::is_engine_image(set) {
+        let users = input.facts.longhorn_volumes.good().filter(|volume| storage::runs_engine_image(volume, set));
+        let names: BTreeSet<&String> = users.map(|volume| &volume.persistent_volume).collect();
+        return volumes.iter().copied().filter(|volume| names.contains(&volume.metadata.name)).collect();
+    }
     let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.good().filter(|one| is_csi_plugin(one)).collect();
     let mut drivers: BTreeSet<&str> = volumes.iter().filter_map(|volume| volume.csi_driver.as_deref()).collect();
     drivers.retain(|driver| {

@@ -4,11 +4,12 @@ use serde_json::{Value, json};
 
 use super::GATE;
 use crate::api::Reason::{
-    ControlLoopDown, NodeServiceNotReady, NotAsked, ObservationFailed, Passed, WebhookOnlyOnTarget, WebhookUnavailable,
+    ControlLoopDown, NodeServiceNotReady, NotAsked, ObservationFailed, Passed, PodCreationRejected,
+    WebhookOnlyOnTarget, WebhookUnavailable,
 };
 use crate::api::SourceId::{
-    DaemonPods, DaemonSets, Leases, MutatingWebhooks, Namespaces, Nodes, PersistentVolumes, PodDisruptionBudgets,
-    TargetPods, ValidatingWebhooks, WebhookEndpoints,
+    DaemonPods, DaemonSets, Leases, LonghornVolumes, MutatingWebhooks, Namespaces, Nodes, OtherPods, PersistentVolumes,
+    PodDisruptionBudgets, ReplicaSets, TargetPods, ValidatingWebhooks, WebhookEndpoints, WebhookServices,
 };
 use crate::api::Status::{Block, NotApplicable, Pass, Unknown, Warn};
 use crate::api::{Moment, Strategy};
@@ -17,7 +18,7 @@ use crate::gates::RunContext;
 use crate::gates::support::drain::testing::{budget, daemon, daemon_set, pod};
 use crate::gates::support::follow_up::selections;
 use crate::gates::testing::table::{Row, Table, failed};
-use crate::gates::testing::{Case, NODES, World, controller_manager_lease, dns_endpoint};
+use crate::gates::testing::{Case, NODES, World, controller_manager_lease, dns_endpoint, longhorn_volume};
 
 /// Pod `shop/web-a` on the target, with a Longhorn volume.
 fn world() -> World {
@@ -102,6 +103,18 @@ fn by_label(world: &mut World, labels: Value) {
     world.of(Namespaces).push(json!({"metadata": {"name": "shop", "labels": labels}}));
 }
 
+fn on_update(world: &mut World, resource: &str) {
+    hook(world)["rules"][0]["operations"] = json!(["UPDATE"]);
+    hook(world)["rules"][0]["resources"] = json!([resource]);
+}
+
+fn service(world: &mut World, kind: &str) {
+    world.of(WebhookEndpoints).clear();
+    world
+        .of(WebhookServices)
+        .push(json!({"metadata": {"name": "guard", "namespace": "guard"}, "spec": {"type": kind}}));
+}
+
 fn with_dead_webhook() -> World {
     let mut world = world();
     add_webhook(&mut world, "guard", "worker3");
@@ -118,6 +131,12 @@ fn webhooks_without_a_backend() {
         ("its Service was deleted", |w| w.of(WebhookEndpoints).clear(), start, Block, WebhookUnavailable, ""),
         ("wildcards", |w| hook(w)["rules"] = json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*/*"]}]), start, Block, WebhookUnavailable, ""),
         ("bindings", |w| hook(w)["rules"][0]["resources"] = json!(["pods/binding"]), start, Block, WebhookUnavailable, ""),
+        ("deletions", |w| hook(w)["rules"][0]["operations"] = json!(["DELETE"]), start, Block, WebhookUnavailable, "shop/web-a"),
+        ("status updates", |w| on_update(w, "pods/status"), start, Block, WebhookUnavailable, "shop/web-a"),
+        ("the cordon", |w| on_update(w, "nodes"), start, Block, WebhookUnavailable, "worker2 could not be cordoned"),
+        ("the cordon, in a post-check", |w| on_update(w, "nodes"), post_check, Warn, WebhookUnavailable, ""),
+        ("an ExternalName Service", |w| service(w, "ExternalName"), start, Pass, Passed, ""),
+        ("a ClusterIP Service", |w| service(w, "ClusterIP"), start, Block, WebhookUnavailable, ""),
         ("ready", |w| w.of(WebhookEndpoints)[0]["endpoints"][0]["conditions"]["ready"] = json!(true), start, Pass, Passed, ""),
         ("fails open", |w| hook(w)["failurePolicy"] = json!("Ignore"), start, Pass, Passed, ""),
         ("exec only", |w| hook(w)["rules"][0]["resources"] = json!(["pods/exec"]), start, Pass, Passed, ""),
@@ -200,6 +219,12 @@ fn node_services() {
         world.of(DaemonSets)[0]["spec"]["template"]["spec"]["containers"][0]["args"] =
             json!(["--kubelet-registration-path=/var/lib/kubelet/plugins/driver.longhorn.io/csi.sock"]);
     }
+    fn engine_image(world: &mut World, image: &str) {
+        broken(world, "engine-image-ei-1", "worker3");
+        let mut volume = longhorn_volume("pv", 3, "worker2");
+        volume["spec"]["image"] = json!(image);
+        world.of(LonghornVolumes).push(volume);
+    }
     fn ceph(world: &mut World, broken_one: &str, healthy: &str) {
         broken(world, broken_one, "worker3");
         world.of(DaemonSets).push(daemon_set(healthy));
@@ -210,6 +235,8 @@ fn node_services() {
         ("the volume's plugin", broken_plugin, start, Block, NodeServiceNotReady, "longhorn-csi-plugin is not Ready on node worker3"),
         ("found by its socket", by_socket, start, Block, NodeServiceNotReady, "pod shop/web-a"),
         ("its pod is missing", |w| { broken_plugin(w); w.of(DaemonPods).pop(); }, start, Block, NodeServiceNotReady, "no pod"),
+        ("the volume's engine image", |w| engine_image(w, "agent:1"), start, Block, NodeServiceNotReady, "engine-image-ei-1 is not Ready on node worker3"),
+        ("another engine image", |w| engine_image(w, "agent:2"), start, Pass, Passed, ""),
         ("the DNS cache", |w| broken(w, "node-local-dns", "worker1"), start, Block, NodeServiceNotReady, ""),
         ("kube-proxy", |w| broken(w, "kube-proxy", "worker1"), start, Block, NodeServiceNotReady, ""),
         ("an exporter", |w| broken(w, "disk-exporter", "worker3"), start, Pass, Passed, ""),
@@ -223,6 +250,33 @@ fn node_services() {
         ("below max_unavailable", broken_plugin, |c| c.settings.limits.max_unavailable = 2, Warn, NodeServiceNotReady, ""),
         ("post-check", broken_plugin, post_check, Block, NodeServiceNotReady, ""),
         ("already at the start", broken_plugin, settle, Warn, NodeServiceNotReady, "before the run"),
+    ];
+    Table(&GATE, world).check(rows);
+}
+
+#[test]
+fn controllers_of_single_pods() {
+    fn rejected(world: &mut World, ready: i64, message: &str) {
+        world.of(ReplicaSets).push(json!({"metadata": {"name": "web-1", "namespace": "shop"}, "spec": {"replicas": 3},
+            "status": {"readyReplicas": ready, "conditions": [{"type": "ReplicaFailure", "status": "True", "message": message}]}}));
+    }
+    fn attacher(world: &mut World, ready: &str) {
+        let mut pod = pod(&format!("attacher-{ready}"));
+        pod["metadata"]["namespace"] = json!("longhorn-system");
+        pod["metadata"]["labels"] = json!({"app": "csi-attacher"});
+        pod["status"]["conditions"][0]["status"] = json!(ready);
+        world.of(OtherPods).push(pod);
+    }
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("Pod Security", |w| rejected(w, 2, "violates PodSecurity"), start, Block, PodCreationRejected, "violates PodSecurity"),
+        ("another ReplicaSet", |w| { rejected(w, 2, "forbidden"); w.of(ReplicaSets)[0]["metadata"]["name"] = json!("web-2"); }, start, Pass, Passed, ""),
+        ("a quota that the eviction frees", |w| rejected(w, 2, "exceeded quota: pods"), start, Pass, Passed, ""),
+        ("a quota and the last replica", |w| rejected(w, 1, "exceeded quota: pods"), start, Block, PodCreationRejected, ""),
+        ("unreadable ReplicaSets", unchanged, |c| c.facts.replica_sets = failed(FailureKind::Timeout), Unknown, ObservationFailed, ""),
+        ("no attacher", |w| attacher(w, "False"), start, Block, ControlLoopDown, "the volume of pod shop/web-a could not move"),
+        ("one of two attachers", |w| { attacher(w, "False"); attacher(w, "True"); }, start, Pass, Passed, ""),
+        ("another driver", |w| { attacher(w, "False"); w.of(PersistentVolumes)[0]["spec"]["csi"]["driver"] = json!("nfs"); }, start, Pass, Passed, ""),
     ];
     Table(&GATE, world).check(rows);
 }

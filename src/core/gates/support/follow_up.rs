@@ -8,7 +8,8 @@ use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Pod, PodSelector, Resources};
 use crate::gates::control_plane::etcd;
-use crate::gates::replacements::node_services::{is_csi_plugin, is_node_service};
+use crate::gates::replacements::controllers::ATTACHER;
+use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 use crate::network::is_cilium;
 
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
@@ -34,20 +35,23 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let agents = facts.daemon_sets.good().filter(|set| is_cilium(set));
             agents.map(|set| (set.metadata.namespace.clone(), String::new())).collect()
         }
-        SourceId::PersistentVolumes if lacking_pods().any(is_csi_plugin) => everything(),
+        SourceId::PersistentVolumes if lacking_pods().any(serves_volumes) => everything(),
         SourceId::PersistentVolumes if pods().any(|pod| !pod.placement.claims.is_empty()) => everything(),
-        SourceId::OtherPods if is_small_cluster(facts, settings) && pods().any(needs_capacity) => everything(),
         SourceId::OtherPods => {
-            let found = settings.workloads.identity_providers.iter().flat_map(|labels| {
-                let matching = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
-                matching.map(|pod| (pod.metadata.namespace.clone(), labels.to_string()))
-            });
-            found.chain(crate::gates::disruption_budgets::related_pods(facts)).collect()
+            let related = related_pods(facts, settings);
+            let is_needed = !related.is_empty() || pods().any(needs_capacity);
+            if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
+        }
+        SourceId::WebhookServices => {
+            webhooks().filter(|one| one.affects_drain()).map(|one| (one.namespace.clone(), String::new())).collect()
+        }
+        SourceId::LonghornBackingImages if facts.longhorn_volumes.good().any(|one| !one.backing_image.is_empty()) => {
+            BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
         }
         SourceId::WebhookEndpoints => {
             let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();
             webhooks()
-                .filter(|webhook| webhook.affects_pods() || namespaces.contains(&webhook.namespace))
+                .filter(|webhook| webhook.affects_drain() || namespaces.contains(&webhook.namespace))
                 .map(|webhook| {
                     (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service))
                 })
@@ -75,6 +79,29 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
+}
+
+/// The pods on other nodes that the pods of the target depend on.
+fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)> {
+    let pods = || facts.target_pods.good();
+    let mut found: BTreeSet<_> = crate::gates::disruption_budgets::related_pods(facts).collect();
+    for labels in &settings.workloads.identity_providers {
+        let matching = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
+        found.extend(matching.map(|pod| (pod.metadata.namespace.clone(), labels.to_string())));
+    }
+    // Without a target, the pods of all nodes are listed already.
+    let node = pods().next().map(|pod| &pod.node_name);
+    if pods().all(|pod| Some(&pod.node_name) == node) {
+        let guarded = crate::drain::guarded_namespaces(facts, settings);
+        found.extend(guarded.map(|namespace| (namespace.clone(), String::new())));
+    }
+    let longhorn = &settings.longhorn.namespace;
+    if pods().any(|pod| !pod.placement.claims.is_empty())
+        && facts.daemon_sets.good().any(|set| set.metadata.namespace == *longhorn)
+    {
+        found.insert((longhorn.clone(), format!("app={ATTACHER}")));
+    }
+    found
 }
 
 fn pods_of(set: &DaemonSet) -> (String, String) {

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
-use crate::facts::{Item, Listed, Node, Pod, TriState};
+use crate::facts::longhorn::Volume;
+use crate::facts::{DaemonSet, Item, Listed, Node, Pod, TriState};
 use crate::gates::{Draft, GateInput, Read};
 
 /// Reads a list that must exist. Returns `None` after recording an unknown in the draft.
@@ -109,4 +110,15 @@ pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evi
             let mut findings = run.baseline.iter().filter(|finding| finding.gate == gate);
             findings.any(|finding| finding.evidence.contains(evidence))
         })
+}
+
+/// Whether a DaemonSet deploys one of Longhorn's engine images to the nodes.
+pub(crate) fn is_engine_image(set: &DaemonSet) -> bool {
+    set.metadata.name.starts_with("engine-image-ei-")
+}
+
+/// Whether the engine and replicas of a volume need the image of this DaemonSet on their nodes. Data engine v2 needs
+/// none (`CheckDataEngineImageReadiness` in longhorn-manager).
+pub(crate) fn runs_engine_image(volume: &Volume, set: &DaemonSet) -> bool {
+    is_engine_image(set) && volume.data_engine != "v2" && set.containers.iter().any(|one| one.image == volume.image)
 }

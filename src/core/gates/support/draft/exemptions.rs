@@ -16,6 +16,12 @@ const PROTECTED_GATES: &[GateId] =
 /// Problems that would stop the drain regardless, or that take another node down.
 const PROTECTED_REASONS: &[Reason] = &[
     Reason::DisruptionBudgetsOverlap,
+    Reason::DisruptionBudgetPermanent,
+    Reason::DisruptionBudgetExhausted,
+    Reason::StatefulSetPinned,
+    Reason::PodStuckTerminating,
+    Reason::LastReadyReplicaOnTarget,
+    Reason::RookBlocksDrain,
     Reason::PodWithoutController,
     Reason::PodsRemaining,
     Reason::LonghornDrainRefused,
@@ -106,6 +112,7 @@ fn annotations<'a>(facts: &'a Facts, kind: &str) -> Annotations<'a> {
         "Job" => of!(jobs),
         "Kustomization" => full(&facts.flux_kustomizations, |one| &one.0.metadata),
         "Pod" => of!(target_pods, network_agent_pods),
+        "PodDisruptionBudget" => of!(pod_disruption_budgets),
         "Restore" => of!(velero_restores),
         "StatefulSet" => of!(stateful_sets),
         "SystemBackup" => of!(longhorn_system_backups),
@@ -162,6 +169,7 @@ mod tests {
     #[test]
     #[rustfmt::skip]
     fn exemption_hides_nothing_else() {
+        const BUDGETS: GateId = GateId::DisruptionBudgets;
         const ANY: Reason = Reason::BackupPodOnTarget;
         let rows: &[(GateId, Reason, Status, &[&str], Status)] = &[
             (GateId::Backups, ANY, Status::Block, &["Pod a/b"], Status::Warn),
@@ -173,13 +181,18 @@ mod tests {
             (GateId::Backups, ANY, Status::Block, &[], Status::Block),
             (GateId::NodesReady, Reason::NodeNotReady, Status::Block, &["Node n"], Status::Block),
             (GateId::Workloads, Reason::PodWithoutController, Status::Block, &["Pod a/b"], Status::Block),
+            (BUDGETS, Reason::StatefulSetPinned, Status::Block, &["Pod a/b"], Status::Block),
+            (BUDGETS, Reason::PodStuckTerminating, Status::Block, &["Pod a/b"], Status::Block),
+            (BUDGETS, Reason::LastReadyReplicaOnTarget, Status::Block, &["Pod a/b"], Status::Block),
+            (BUDGETS, Reason::RookBlocksDrain, Status::Block, &["PodDisruptionBudget a/b"], Status::Block),
+            (BUDGETS, Reason::OperatorCannotMovePod, Status::Block, &["PodDisruptionBudget a/b"], Status::Warn),
             (GateId::Control, Reason::Halted, Status::Block, &["Pod a/b"], Status::Block),
             (GateId::Exclusive, Reason::KuredLockHeld, Status::Block, &["DaemonSet a/kured"], Status::Block),
             (GateId::Kured, Reason::KuredLockNotReleased, Status::Block, &["DaemonSet a/kured"], Status::Block),
         ];
         let mut case = World::healthy().case();
         let exempt = |object: &str| Exemption { object: object.to_owned(), reason: "a test".to_owned() };
-        case.settings.exemptions = ["Pod a/b", "Node n", "DaemonSet a/kured"].map(exempt).to_vec();
+        case.settings.exemptions = ["Pod a/b", "Node n", "DaemonSet a/kured", "PodDisruptionBudget a/b"].map(exempt).to_vec();
         let input = case.input();
         for (gate, reason, status, objects, expected) in rows {
             let mut draft = Draft::new(*gate, &input);

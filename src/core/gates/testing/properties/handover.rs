@@ -1,12 +1,16 @@
 //! A run that starts can pass the hand-over, if only its own cordon and drain change the cluster.
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 use proptest::strategy::Strategy as _;
 use serde_json::{Value, json};
 
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::facts::Observation;
-use crate::gates::testing::{self, Case, World};
+use crate::gates::support::drain::testing::budget;
+use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
+use crate::gates::testing::{self, Case, LonghornDocuments, World};
 use crate::gates::{RunContext, evaluate};
 use crate::matrix::{Cell, Matrix, Readiness};
 
@@ -32,8 +36,42 @@ struct Shape {
     min_nodes: u32,
     allow_quorum_loss: bool,
     strategy: Strategy,
-    /// The number of PostgreSQL instances, and whether the primary has a budget.
-    postgres: (usize, bool),
+    /// The number of DNS pods that a budget requires, if there is one.
+    dns_budget: Option<usize>,
+    postgres: Postgres,
+    longhorn: Option<Longhorn>,
+}
+
+/// A CloudNativePG cluster.
+#[derive(Debug, Clone, Copy)]
+struct Postgres {
+    instances: usize,
+    /// Whether the primary has a budget.
+    budget: bool,
+    /// Whether each instance has a volume that only its node can mount.
+    local: bool,
+}
+
+/// Longhorn on every node, with one attached volume.
+#[derive(Debug, Clone)]
+struct Longhorn {
+    /// The nodes with a replica, modulo the number of nodes.
+    replicas: Vec<usize>,
+    /// The node of the engine, likewise.
+    engine: usize,
+    drain_policy: &'static str,
+}
+
+/// The pods of one controller.
+#[derive(Clone, Copy)]
+struct Workload {
+    count: usize,
+    tolerates: bool,
+    spread: Spread,
+    /// Whether a replacement needs the node of the evicted pod.
+    pinned: bool,
+    /// The number of running pods that a budget requires.
+    required: usize,
 }
 
 /// The node of each pod. `None` is Pending.
@@ -43,8 +81,18 @@ fn shapes() -> impl proptest::strategy::Strategy<Value = Shape> {
     let nodes = (prop::collection::vec(prop::bool::weighted(0.3), 1..=5), 0..5_usize, 0..5_usize);
     let spread = prop::sample::select(vec![Spread::None, Spread::OnePerNode, Spread::OnePerZone]);
     let dns = (1..=3_usize, prop::bool::weighted(0.2), spread, 1..=2_u32, 1..=2_u32);
-    let rest = (prop::bool::weighted(0.8), prop::bool::weighted(0.8), (0..=3_usize, any::<bool>()));
-    (nodes, dns, rest).prop_map(|((tainted, servers, target), dns, (allow_quorum_loss, drains, postgres))| {
+    let postgres = (0..=3_usize, any::<bool>(), any::<bool>()).prop_map(|(instances, budget, local)| Postgres {
+        instances,
+        budget,
+        local,
+    });
+    let policies = vec!["block-if-contains-last-replica", "allow-if-replica-is-stopped", "always-allow"];
+    let longhorn = (prop::collection::vec(0..5_usize, 2..=4), 0..5_usize, prop::sample::select(policies))
+        .prop_map(|(replicas, engine, drain_policy)| Longhorn { replicas, engine, drain_policy });
+    let storage = (postgres, prop::option::weighted(0.4, longhorn));
+    let rest = (prop::bool::weighted(0.8), prop::bool::weighted(0.8), prop::option::weighted(0.4, 0..=2_usize));
+    (nodes, dns, storage, rest).prop_map(|((tainted, servers, target), dns, (postgres, longhorn), rest)| {
+        let (allow_quorum_loss, drains, dns_budget) = rest;
         let (dns_replicas, dns_tolerates, spread, min_replicas, min_nodes) = dns;
         Shape {
             servers: servers % tainted.len() + 1,
@@ -57,7 +105,9 @@ fn shapes() -> impl proptest::strategy::Strategy<Value = Shape> {
             min_nodes: min_nodes.min(min_replicas),
             allow_quorum_loss,
             strategy: if drains { Strategy::Drain } else { Strategy::CordonOnly },
+            dns_budget,
             postgres,
+            longhorn,
         }
     })
 }
@@ -73,13 +123,16 @@ fn bind(pod: &mut Value, place: Option<usize>) {
     pod["metadata"]["ownerReferences"] = json!([owner]);
     if place.is_none() {
         let refused = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
+        pod["metadata"]["creationTimestamp"] = json!(testing::ago(3600));
         pod["status"] = json!({"phase": "Pending", "conditions": [refused]});
     }
 }
 
 impl Shape {
-    /// Schedules each pod on the emptiest node that fits. With `drained`, the target's pods are scheduled again.
-    fn schedule(&self, count: usize, tolerates: bool, spread: Spread, drained: bool) -> Places {
+    /// Schedules each pod on the emptiest node that fits. With `drained`, the target's pods are then evicted one by one,
+    /// as far as their budget allows.
+    fn schedule(&self, workload: Workload, drained: bool) -> Places {
+        let Workload { count, tolerates, spread, pinned, required } = workload;
         let fill = |places: &mut Places, cordoned: Option<usize>| {
             for index in 0..count {
                 let conflicts = |node: usize, other: usize| match spread {
@@ -96,11 +149,13 @@ impl Shape {
         };
         let mut places = vec![None; count];
         fill(&mut places, None);
-        if drained {
-            for place in &mut places {
-                place.take_if(|node| *node == self.target);
+        for index in (0..count).filter(|_| drained) {
+            if places[index] == Some(self.target) && places.iter().flatten().count() > required {
+                places[index] = None;
+                if !pinned {
+                    fill(&mut places, Some(self.target));
+                }
             }
-            fill(&mut places, Some(self.target));
         }
         places
     }
@@ -126,9 +181,9 @@ impl Shape {
 
     fn add_dns(&self, world: &mut World, drained: bool) {
         let (mut pods, mut endpoints) = (Vec::new(), Vec::new());
-        for (index, place) in
-            self.schedule(self.dns_replicas, self.dns_tolerates, self.spread, drained).into_iter().enumerate()
-        {
+        let (count, required) = (self.dns_replicas, self.dns_budget.unwrap_or(0));
+        let workload = Workload { count, tolerates: self.dns_tolerates, spread: self.spread, pinned: false, required };
+        for (index, place) in self.schedule(workload, drained).into_iter().enumerate() {
             let pod_name = format!("coredns-{index}");
             let mut pod = testing::dns_pod(&pod_name, "");
             bind(&mut pod, place);
@@ -138,19 +193,29 @@ impl Shape {
             pods.push(pod);
             endpoints.extend(place.map(|node| testing::dns_endpoint(&pod_name, &name(node))));
         }
+        if self.dns_budget.is_some() {
+            let [required, ready, count] = [required, endpoints.len(), count].map(|one| one.try_into().expect("few"));
+            let mut budget = budget("dns", required, ready, count);
+            budget["metadata"]["namespace"] = json!("kube-system");
+            budget["spec"]["selector"] = json!({"matchLabels": {"k8s-app": "kube-dns"}});
+            world.of(SourceId::PodDisruptionBudgets).push(budget);
+        }
         world.of(SourceId::TargetPods).extend(pods.clone());
+        world.of(SourceId::OtherPods).extend(pods.clone());
         *world.of(SourceId::DnsPods) = pods;
         *world.of(SourceId::EndpointSlices) = vec![testing::dns_slice(&endpoints)];
         *world.of(SourceId::Deployments) = vec![testing::dns_deployment(self.dns_replicas.try_into().expect("few"))];
     }
 
-    /// The volumes follow their pods. The cordon moves the primary to an instance on another node, if there is one.
+    /// The cordon moves the primary to an instance on another node, if there is one.
     fn add_postgres(&self, world: &mut World, cordoned: bool, drained: bool) {
-        let (instances, budget) = self.postgres;
-        let before = self.schedule(instances, false, Spread::None, false);
+        let Postgres { instances, budget, local } = self.postgres;
+        let workload =
+            Workload { count: instances, tolerates: false, spread: Spread::None, pinned: local, required: 0 };
+        let before = self.schedule(workload, false);
         let candidate = before.iter().position(|place| place.is_some_and(|node| node != self.target));
         let primary = format!("pg-{}", candidate.filter(|_| cordoned).unwrap_or(0));
-        let places = self.schedule(instances, false, Spread::None, drained);
+        let places = self.schedule(workload, drained);
         let ready = places.iter().flatten().count();
         world.of(SourceId::CnpgClusters).push(json!({
             "metadata": {"name": "pg", "namespace": "db"}, "spec": {"instances": instances, "enablePDB": budget},
@@ -162,7 +227,58 @@ impl Shape {
             pod["metadata"]["namespace"] = json!("db");
             pod["metadata"]["labels"] = json!({"cnpg.io/cluster": "pg"});
             bind(&mut pod, place);
+            if let Some(node) = before[index].filter(|_| local) {
+                let claim = format!("pg-{index}");
+                let term = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [name(node)]});
+                pod["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": claim}}]);
+                world.of(SourceId::PersistentVolumes).push(json!({"metadata": {"name": claim}, "spec": {
+                    "claimRef": {"namespace": "db", "name": claim},
+                    "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [term]}]}}}}));
+            }
             world.of(SourceId::CnpgPods).push(pod);
+        }
+    }
+
+    /// A drain moves the engine, and stops the target's instance manager and with it its replica.
+    fn add_longhorn(&self, world: &mut World, longhorn: &Longhorn, cordoned: bool, drained: bool) {
+        let (count, target) = (self.tainted.len(), name(self.target));
+        let replicas: BTreeSet<String> = longhorn.replicas.iter().map(|node| name(node % count)).collect();
+        let replicas: Vec<&str> = replicas.iter().map(String::as_str).collect();
+        let running: Vec<&str> = replicas.iter().copied().filter(|node| !drained || *node != target).collect();
+        let engine = Some(name(longhorn.engine % count)).filter(|node| !drained || *node != target);
+        let engine = running.first().map(|first| engine.unwrap_or_else(|| (*first).to_owned()));
+        let mut documents = LonghornDocuments::default();
+        match &engine {
+            Some(engine) => documents.attach("pvc", engine, &replicas),
+            None => documents.detach("pvc", &replicas),
+        }
+        if let Some(failed) = replicas.iter().position(|node| engine.is_some() && !running.contains(node)) {
+            documents.replicas[failed]["spec"]["failedAt"] = json!(testing::ago(5));
+            documents.replicas[failed]["status"]["currentState"] = json!("stopped");
+            documents.volumes[0]["status"]["robustness"] = json!("degraded");
+            documents.volumes[0]["status"]["lastDegradedAt"] = json!(testing::ago(5));
+            documents.engines = vec![testing::longhorn_engine("pvc", &running)];
+        }
+        *world.of(SourceId::LonghornVolumes) = documents.volumes;
+        *world.of(SourceId::LonghornReplicas) = documents.replicas;
+        *world.of(SourceId::LonghornEngines) = documents.engines;
+        *world.of(SourceId::LonghornSettings) =
+            vec![testing::longhorn_setting("node-drain-policy", longhorn.drain_policy)];
+        *world.of(SourceId::LonghornAttachments) =
+            engine.iter().map(|node| longhorn_attachment("pvc", "csi-attacher", node)).collect();
+        for node in (0..count).map(name) {
+            let engines: &[&str] = if engine.as_ref() == Some(&node) { &["pvc-e-0"] } else { &[] };
+            let (mut member, mut manager) = (longhorn_node(&node), instance_manager(&node, engines));
+            if cordoned && node == target {
+                member["status"]["conditions"][1]["status"] = json!("False");
+            }
+            if drained && node == target {
+                manager["status"]["currentState"] = json!("error");
+            } else {
+                world.of(SourceId::PodDisruptionBudgets).push(instance_manager_budget(&node));
+            }
+            world.of(SourceId::LonghornNodes).push(member);
+            world.of(SourceId::LonghornInstanceManagers).push(manager);
         }
     }
 
@@ -175,8 +291,11 @@ impl Shape {
         *world.of(SourceId::Leases) = names.iter().map(|name| testing::node_lease(name, 5)).collect();
         world.of(SourceId::HorizontalPodAutoscalers).clear();
         self.add_dns(&mut world, drained);
-        if self.postgres.0 > 0 {
+        if self.postgres.instances > 0 {
             self.add_postgres(&mut world, cordoned, drained);
+        }
+        if let Some(longhorn) = &self.longhorn {
+            self.add_longhorn(&mut world, longhorn, cordoned, drained);
         }
         let moment = if cordoned { Moment::Handover } else { Moment::Start };
         let (target, strategy) = (name(self.target), self.strategy);
@@ -217,5 +336,5 @@ fn clear_start_passes_the_handover() {
         Ok(())
     });
     result.unwrap_or_else(|error| panic!("{error}"));
-    assert!(started.get() * 4 >= cases, "only {} of {cases} shapes start a run", started.get());
+    assert!(started.get() * 5 >= cases, "only {} of {cases} shapes start a run", started.get());
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::config::Settings;
-use crate::gates::support::drain::testing::{daemon, pod};
+use crate::gates::support::drain::testing::{daemon, daemon_set, pod};
 use crate::gates::testing::longhorn::instance_manager_budget;
 
 const GIB: i64 = 1 << 30;
@@ -37,6 +37,22 @@ fn user(world: &mut World, mut pod: Value) {
     pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "pvc-b"}}]);
     world.of(SourceId::TargetPods).push(pod);
 }
+/// Adds the volumes' engine image, which one node lacks.
+fn engine_image(world: &mut World, lacking: &str) {
+    let mut set = daemon_set("engine-image-ei-1");
+    set["status"]["numberReady"] = json!(2);
+    world.of(SourceId::DaemonSets).push(set);
+    for node in ["worker1", "worker2", "worker3"].into_iter().filter(|node| *node != lacking) {
+        let mut pod = daemon(node, "engine-image-ei-1");
+        pod["spec"]["nodeName"] = json!(node);
+        world.of(SourceId::DaemonPods).push(pod);
+    }
+    volume(world, "pvc-a")["spec"]["image"] = json!("agent:1");
+}
+fn backing_image(world: &mut World, spec: &Value) {
+    volume(world, "pvc-a")["spec"]["backingImage"] = json!("os");
+    world.of(SourceId::LonghornBackingImages).push(json!({"metadata": {"name": "os"}, "spec": spec}));
+}
 fn skip_web(case: &mut Case) {
     let rules = "[[drain.rules]]\nname = 'web'\npods = 'app=web'\nthen = 'skip'";
     case.settings.drain = Settings::parse(rules, "f").expect("settings").drain;
@@ -62,6 +78,12 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
     ("rebuilding is off", |w| setting(w, "concurrent-replica-rebuild-per-node-limit", "0"), start, BLOCK, STUCK, "concurrent-replica-rebuild-per-node-limit is 0"),
     ("a missing node tag", |w| volume(w, "pvc-a")["spec"]["nodeSelector"] = json!(["ssd"]), start, BLOCK, STUCK, "spec.nodeSelector"),
     ("a missing disk tag", |w| volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]), start, BLOCK, STUCK, "spec.diskSelector"),
+    ("a node tag of the backing image", |w| backing_image(w, &json!({"nodeSelector": ["ssd"]})), start, BLOCK, STUCK, "spec.nodeSelector of the backing image"),
+    ("a disk tag of the backing image", |w| backing_image(w, &json!({"diskSelector": ["ssd"]})), start, BLOCK, STUCK, "spec.diskSelector of the backing image"),
+    ("a backing image without tags", |w| backing_image(w, &json!({})), start, PASS, PASSED, DRAINABLE),
+    ("the target lacks the engine image", |w| engine_image(w, "worker2"), start, BLOCK, STUCK, "the engine image on worker2"),
+    ("another node lacks it", |w| engine_image(w, "worker3"), start, PASS, PASSED, DRAINABLE),
+    ("no volume uses it", |w| { engine_image(w, "worker2"); volume(w, "pvc-a")["spec"]["image"] = json!("agent:2"); }, start, PASS, PASSED, DRAINABLE),
     ("matching tags", |w| { volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]); disk(w, "worker2")["tags"] = json!(["a", "ssd"]); }, start, PASS, PASSED, DRAINABLE),
     ("tags that need a selector", |w| { setting(w, "allow-empty-node-selector-volume", "false"); member(w, "worker2")["spec"]["tags"] = json!(["ssd"]); }, start, BLOCK, STUCK, "allow-empty-node-selector-volume"),
     ("the instance manager cannot return", |w| setting(w, "system-managed-components-node-selector", "storage:yes"), start, BLOCK, STUCK, "labels that worker2 has"),

@@ -1,0 +1,89 @@
+//! Checks the controllers that serve only some pods: a pod's own ReplicaSet, and Longhorn's CSI attacher.
+
+use super::node_services::LONGHORN_DRIVER;
+use crate::api::{Evidence, Reason, SourceId};
+use crate::drain::PodEntry;
+use crate::facts::{Pod, ReplicaSet};
+use crate::gates::support::reading::{require_readable, required};
+use crate::gates::{Draft, GateInput};
+use crate::text::excerpt;
+
+/// The label `app` of the pods that attach and detach Longhorn's volumes.
+pub(in crate::gates) const ATTACHER: &str = "csi-attacher";
+
+/// The controllers that are known to fail.
+#[derive(Default)]
+pub(super) struct Failing<'a> {
+    /// The ReplicaSets whose pods the API server rejects.
+    sets: Vec<&'a ReplicaSet>,
+    /// A pod of the attacher, if none is Ready.
+    attacher: Option<&'a Pod>,
+}
+
+impl<'a> Failing<'a> {
+    pub(super) fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Self {
+        let (facts, namespace) = (input.facts, &input.settings.longhorn.namespace);
+        require_readable(draft, SourceId::ReplicaSets, &facts.replica_sets);
+        if facts.daemon_sets.good().any(|set| set.metadata.namespace == *namespace) {
+            require_readable(draft, SourceId::OtherPods, &facts.other_pods);
+        }
+        let is_attacher = |pod: &&Pod| {
+            pod.metadata.namespace == *namespace && pod.metadata.labels.get("app").is_some_and(|app| app == ATTACHER)
+        };
+        let attachers: Vec<&Pod> = facts.other_pods.good().filter(is_attacher).collect();
+        Self {
+            sets: facts.replica_sets.good().filter(|set| set.failure.is_some()).collect(),
+            attacher: attachers.first().copied().filter(|_| !attachers.iter().any(|pod| pod.is_ready())),
+        }
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.sets.is_empty() && self.attacher.is_none()
+    }
+
+    pub(super) fn check(&self, draft: &mut Draft<'a>, input: &'a GateInput<'a>, evicted: &[&PodEntry<'a>]) {
+        for set in &self.sets {
+            check_replica_set(draft, set, evicted);
+        }
+        let Some(attacher) = self.attacher else { return };
+        let pods = || evicted.iter().map(|entry| entry.pod).filter(|pod| !pod.placement.claims.is_empty());
+        if pods().next().is_none() {
+            return;
+        }
+        let mut volumes =
+            required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
+        volumes.retain(|volume| volume.csi_driver.as_deref() == Some(LONGHORN_DRIVER));
+        let Some(pod) = pods().find(|pod| volumes.iter().any(|volume| volume.is_used_by(pod))) else { return };
+        let message = format!(
+            "no {ATTACHER} of Longhorn is Ready ({}), so the volume of pod {} could not move",
+            attacher.not_ready_reason(),
+            pod.metadata.full_name()
+        );
+        let object = format!("Deployment {}/{ATTACHER}", attacher.metadata.namespace);
+        draft.block(Reason::ControlLoopDown, message, Evidence::new(object, "Ready pods", "0", ">= 1"));
+    }
+}
+
+fn check_replica_set(draft: &mut Draft<'_>, set: &ReplicaSet, evicted: &[&PodEntry<'_>]) {
+    let is_member = |entry: &&&PodEntry<'_>| {
+        let pod = entry.pod;
+        pod.is_ready()
+            && pod.is_controlled_by("ReplicaSet")
+            && pod.metadata.namespace == set.metadata.namespace
+            && pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
+    };
+    let (Some(entry), Some(failure)) = (evicted.iter().find(is_member), &set.failure) else { return };
+    // An eviction frees the quota that the replacement needs, but a drain does not evict the last Ready replica.
+    let is_kept = entry.guarded && !entry.pinned && set.replicas > 1 && set.ready_replicas == 1;
+    if failure.contains("exceeded quota") && !is_kept {
+        return;
+    }
+    let name = entry.pod.metadata.full_name();
+    let message = format!(
+        "pod {name} could not be replaced: ReplicaSet {} cannot create pods ({})",
+        set.metadata.name,
+        excerpt(failure)
+    );
+    let evidence = Evidence::new(format!("Pod {name}"), "ReplicaFailure of its ReplicaSet", "True", "not set");
+    draft.block(Reason::PodCreationRejected, message, evidence);
+}
