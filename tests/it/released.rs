@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use maint_core::api::record::{Maintenance, MaintenanceReport};
 use maint_core::api::{Document, Halt, Hold, LastQuery, Owner, VerifiedBoot};
 use maint_core::config::Settings;
+use maint_core::facts::SOURCES;
 use maint_core::state::{HealthyMatrix, SinceEntry, parse_api_servers};
 use serde_json::{Value, json};
 
 use crate::api::{Api, MAINTENANCES, REPORTS};
-use crate::support::{Run, root};
+use crate::support::{DUMP, Run, folder, maint, root};
 use crate::tidy::{assert_none, files, read_text};
 
 const RELEASE: &str = "tests/fixtures/released/0.1.0";
@@ -85,6 +86,54 @@ fn annotations_and_config_maps_are_written_back_without_loss() {
             };
             assert_preserved(&serde_json::from_str(text).unwrap(), &new, key);
         }
+    }
+}
+
+/// What `kubectl get --raw` prints for a path in the cluster of the shipped dump. `None` if the kind is not installed.
+fn raw_list(path: &str) -> Option<Value> {
+    let (api, resource) = path.trim_start_matches("/apis/").trim_start_matches("/api/").rsplit_once('/').unwrap();
+    let group = api.split_once('/').map_or("", |(group, _)| group);
+    let source = SOURCES.iter().find(|one| (one.group, one.resource) == (group, resource));
+    let (kind, built_in) = source.map_or(("CustomResourceDefinition", true), |one| (one.kind, one.built_in));
+    let name = if built_in { resource.to_owned() } else { format!("{resource}.{group}") };
+    let files = ["yaml", "json"].map(|ending| root().join(DUMP).join(format!("{name}.{ending}")));
+    let items = match files.iter().find(|file| file.exists()) {
+        Some(file) => serde_saphyr::from_str::<Value>(&read_text(file)).unwrap()["items"].take(),
+        None if built_in => json!([]),
+        None => return None,
+    };
+    Some(json!({"apiVersion": api, "kind": format!("{kind}List"), "metadata": {}, "items": items}))
+}
+
+#[test]
+fn dump_of_the_released_command_gets_a_verdict_and_lists_what_it_lacks() {
+    let paths = read_text(&root().join(RELEASE).join("dump-paths.txt"));
+    let mut lists: Vec<Value> = paths.lines().filter_map(raw_list).collect();
+    let check = |lists: &[Value], node: &str| {
+        let (_folder, path) =
+            folder(&[("dump.json", &lists.iter().map(|list| format!("{list}\n")).collect::<Vec<_>>().concat())]);
+        maint(&["check", node, "--from", &format!("{path}/dump.json")])
+    };
+    for (node, code) in [("worker1", 3), ("worker2", 0)] {
+        let run = check(&lists, node);
+        assert!(run.code == code && !run.stdout.contains("not evaluated"), "{run}");
+    }
+    // These need the Namespaces and the BackingImages, which the command does not save.
+    for list in &mut lists {
+        if list["kind"] == "ValidatingWebhookConfigurationList" {
+            list["items"] = json!([{"metadata": {"name": "mesh"}, "webhooks": [{"name": "mesh.example.com",
+                "clientConfig": {"service": {"namespace": "mesh", "name": "injector"}},
+                "namespaceSelector": {"matchLabels": {"inject": "yes"}},
+                "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}]}]}]);
+        } else if list["kind"] == "VolumeList" {
+            list["items"][0]["spec"]["backingImage"] = json!("os");
+        }
+    }
+    let run = check(&lists, "worker2");
+    let text = run.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(run.code, 0, "{run}");
+    for skipped in ["namespaces", "longhorn-backing-images"] {
+        assert!(text.contains(&format!("{skipped}: read is not queried")), "{skipped}: {run}");
     }
 }
 
