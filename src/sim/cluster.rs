@@ -25,7 +25,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-pub use settings::Settings;
+pub use settings::{Outage, Settings};
 
 use self::longhorn::Longhorn;
 use crate::apiserver::http::{Cluster, Inner};
@@ -54,6 +54,10 @@ pub const LEARNER_ANNOTATION: &str = "sim.maint.dev/learner";
 pub const SWITCHOVER_ANNOTATION: &str = "sim.maint.dev/switchover-seconds";
 /// The label that holds the role of each pod in such a StatefulSet.
 pub const ROLE_LABEL: &str = "role";
+/// The name of the DaemonSet that [`Outage::NodeService`] breaks.
+pub const NODE_SERVICE: &str = "node-local-dns";
+/// How soon work that an [`Outage`] prevents is tried again.
+const RETRY: Duration = Duration::from_secs(2);
 
 /// A scheduled event.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -295,6 +299,7 @@ impl World {
                 Write::Put(key, object) => {
                     inner.store.replace(&key, object);
                 }
+                Write::Create(object) if is_rejected(&self.state, &object) => self.schedule(now, RETRY, due.clone()),
                 Write::Create(object) => create(&mut inner.store, object, now),
                 Write::Apply(object) => upsert(&mut inner.store, object, now),
                 Write::Remove(key) => {
@@ -329,6 +334,20 @@ impl World {
     }
 }
 
+fn is_rejected(state: &State, new: &Value) -> bool {
+    state.settings.outage == Some(Outage::Admission) && new["kind"] == "Pod" && object::namespace(new) == "default"
+}
+
+/// Whether the component that handles an event is down.
+const fn is_stopped(state: &State, due: &ClusterEvent) -> bool {
+    use ClusterEvent::{Autoscalers, Budgets, Garbage, Schedule, Slices, Taints, Workload};
+    matches!(
+        (state.settings.outage, due),
+        (Some(Outage::Scheduler), Schedule)
+            | (Some(Outage::ControllerManager), Workload(_) | Budgets | Slices | Autoscalers | Garbage | Taints(_))
+    )
+}
+
 fn create(store: &mut Store, object: Value, now: Timestamp) {
     let Some(kind) = store.kinds().of_object(&object).cloned() else { return };
     let namespace = object::namespace(&object).to_owned();
@@ -359,6 +378,9 @@ fn delete(store: &mut Store, key: &ObjectKey, grace_seconds: Option<i64>, now: T
 }
 
 fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) -> Vec<Write> {
+    if is_stopped(state, due) {
+        return vec![Write::Later(RETRY, due.clone())];
+    }
     match due {
         ClusterEvent::Kubelet(node) => nodes::kubelet(state, store, node, now),
         ClusterEvent::Monitor => nodes::monitor(state, store, now),

@@ -10,6 +10,7 @@ mod kured;
 mod leadership;
 mod nodes;
 mod pods;
+mod recovery;
 mod reporting;
 mod rest;
 #[cfg(test)]
@@ -59,6 +60,8 @@ pub struct Rules {
     pub ignored_nodes: Vec<String>,
     /// The only replica may drain its own node.
     pub allow_self: bool,
+    /// No drain rule turns the last-replica guard off.
+    pub keeps_last_replicas: bool,
     /// Every kured queries maint before it reboots, and nothing else reboots a node.
     pub kured_queries: bool,
     /// How long maint may take to notice that a third party made a node unavailable: the age of its facts plus the
@@ -80,6 +83,7 @@ impl Default for Rules {
             max_unavailable: 1,
             ignored_nodes: Vec::new(),
             allow_self: false,
+            keeps_last_replicas: true,
             kured_queries: false,
             notice: SignedDuration::ZERO,
             service_prefix: "maint".to_owned(),
@@ -100,6 +104,7 @@ impl Rules {
             max_unavailable: usize::try_from(settings.limits.max_unavailable).unwrap_or(usize::MAX),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
+            keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
             occurrences: occurrences
                 .map(|one| Occurrence { id: one.id(), starts: one.starts_at, ends: one.ends_at })
                 .collect(),
@@ -252,6 +257,10 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S21", "write-rate-limited", "the number and rate of writes are bounded", write_rate::write_rate_limited),
     always("S22", "report-is-true",
         "a window report states only what happened, and omits no run or request", window_report::report_is_true),
+    always("S23", "recoverable-at-start",
+        "no drain starts that cannot finish, or whose pods or volumes cannot recover", recovery::recoverable_at_start),
+    always("S24", "no-outage-by-eviction",
+        "the last Ready pod of a replicated workload is not evicted", recovery::no_outage_by_eviction),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -323,6 +332,8 @@ mod tests {
         ("history-append-only", reporting::tests::HISTORY_APPEND_ONLY),
         ("write-rate-limited", write_rate::tests::WRITE_RATE_LIMITED),
         ("report-is-true", window_report::tests::REPORT_IS_TRUE),
+        ("recoverable-at-start", recovery::tests::RECOVERABLE_AT_START),
+        ("no-outage-by-eviction", recovery::tests::NO_OUTAGE_BY_EVICTION),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),

@@ -69,4 +69,6 @@ pub struct Plan {
     pub outages: bool,
     /// Events to inject instead, one at a time.
     pub events: Vec<FaultKind>,
+    /// Conditions to inject concurrently with the events.
+    pub conditions: Vec<FaultKind>,
 }

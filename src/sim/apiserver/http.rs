@@ -69,7 +69,7 @@ pub struct Inner {
     pub servers: Vec<Server>,
     /// Unhealthy paths from an API server to a node's kubelet.
     pub paths: BTreeMap<(usize, String), KubeletPath>,
-    /// Resources whose storage a server is still initializing, as happens right after a CRD is created.
+    /// Resources whose storage a server is still initializing, as after its start. It rejects only reads of them.
     pub initializing: BTreeSet<(usize, Resource)>,
     /// Nodes whose kubelet is down.
     pub kubelets_down: BTreeSet<String>,
@@ -213,6 +213,7 @@ impl Inner {
         match &request.target {
             Target::Resource { group, resource, .. }
                 if !self.initializing.is_empty()
+                    && !request.is_mutating()
                     && self.initializing.contains(&(index, Resource::new(group, resource))) =>
             {
                 Err(StatusError::throttled("storage is (re)initializing"))

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::faults::{Chances, Family, FaultKind};
+use crate::faults::{Chances, Class, Family, FaultKind};
 use crate::random::Random;
 use crate::scenarios::inject::workloads::{WorkloadFault, distinct};
 use crate::scenarios::kured::Chaos;
@@ -15,6 +15,8 @@ use crate::scenarios::{Plan, SCENARIOS, Scenario};
 const SWARM: u32 = 330;
 /// The lower probability for faults that last until a run's deadline, because they hide its later phases.
 const SWARM_ENDLESS: u32 = 60;
+/// The probability for each condition. Conditions are many and long, and half of the simulations should have none.
+const SWARM_CONDITION: u32 = 80;
 /// Scenarios that support drain faults. Repeated entries are picked more often.
 const DRAINED: &[&str] = &["drain", "drain", "drain", "back-out", "cancelled", "halted", "command", "on-hold"];
 
@@ -82,10 +84,7 @@ impl SimulationCase {
         let workload_faults = distinct(all.collect());
         let events = self.family.events().into_iter().filter(|kind| has(*kind)).collect();
         let chaos = Duration::from_secs(60 + random.below(180));
-        Some((
-            scenario,
-            Plan { seed: self.seed, chances, evictions, workload_faults, events, chaos, ..Plan::default() },
-        ))
+        Some((scenario, Plan { chances, evictions, workload_faults, events, chaos, ..self.base_plan() }))
     }
 
     /// The shape and plan of a round.
@@ -94,9 +93,20 @@ impl SimulationCase {
         let shape = Shape::random(&mut random);
         let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
         // A request fault whose probability is 0 stays in the list as a no-op. The regression seeds depend on that.
-        let events = self.kinds.iter().copied().filter(|kind| chances.get(*kind) == 0).collect();
+        let events = self
+            .kinds
+            .iter()
+            .copied()
+            .filter(|kind| chances.get(*kind) == 0 && kind.class() != Class::Condition)
+            .collect();
         let chaos = Duration::from_secs(120 + random.below(300));
-        (shape, Plan { seed: self.seed, chances, events, chaos, ..Plan::default() })
+        (shape, Plan { chances, events, chaos, ..self.base_plan() })
+    }
+
+    /// A plan with only the seed and the conditions.
+    fn base_plan(&self) -> Plan {
+        let conditions = self.kinds.iter().copied().filter(|kind| kind.is_condition_of(self.family)).collect();
+        Plan { seed: self.seed, conditions, ..Plan::default() }
     }
 
     /// The faults of a simulation with kured.
@@ -109,7 +119,11 @@ impl SimulationCase {
 fn swarm(family: Family, random: &mut Random) -> BTreeSet<FaultKind> {
     let mut kinds = BTreeSet::new();
     for kind in FaultKind::ALL.iter().filter(|kind| kind.families().contains(&family)) {
-        let often = if kind.is_endless() { SWARM_ENDLESS } else { SWARM };
+        let often = match kind.class() {
+            Class::Condition => SWARM_CONDITION,
+            _ if kind.is_endless() => SWARM_ENDLESS,
+            _ => SWARM,
+        };
         if random.chance(often) {
             kinds.insert(*kind);
         }

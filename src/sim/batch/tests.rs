@@ -46,8 +46,10 @@ const CORPUS: &[(Family, u64, &str)] = &[
 #[test]
 fn regression_seeds_pass() {
     for (family, seed, bug) in CORPUS {
-        let outcome =
-            simulate(Transport::Typed, &SimulationCase::within(Some(*family), *seed), false).expect("a runtime");
+        // These seeds were found without the faults that the catalog lists after `EditsSettings`.
+        let mut case = SimulationCase::within(Some(*family), *seed);
+        case.kinds.retain(|kind| *kind <= FaultKind::EditsSettings);
+        let outcome = simulate(Transport::Typed, &case, false).expect("a runtime");
         assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, regression: {bug}\n{}", outcome.details);
     }
     println!("figure sim.corpus {} nights", CORPUS.len());

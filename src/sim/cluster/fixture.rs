@@ -196,13 +196,17 @@ pub fn three_servers(inner: &mut Inner, seed: u64, now: Timestamp) {
         "namespace": "kube-system", "labels": {"k8s-app": "kube-dns"}},
         "spec": {"selector": {"k8s-app": "kube-dns"}, "clusterIP": "10.43.0.10"}}));
     objects.extend(application("default", "web", &json!({"app": "web"}), 3));
-    objects.push(json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
-        "metadata": {"name": "agent", "namespace": "kube-system"},
-        "spec": {"selector": {"matchLabels": {"app": "agent"}},
-            "template": {"metadata": {"labels": {"app": "agent"}}, "spec": {"containers": [{"name": "main", "image": "agent"}]}}}}));
+    objects.push(daemon_set("agent"));
     for object in objects {
         inner.store.seed(object, now);
     }
+}
+
+/// A DaemonSet in `kube-system`.
+pub fn daemon_set(name: &str) -> Value {
+    json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name, "namespace": "kube-system"},
+        "spec": {"selector": {"matchLabels": {"app": name}},
+            "template": {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "main", "image": name}]}}}})
 }
 
 /// A Deployment and a budget with `maxUnavailable: 1`.

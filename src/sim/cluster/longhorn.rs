@@ -48,11 +48,18 @@ pub struct Settings {
     pub replenishment: SignedDuration,
     /// Rebuild progress per reconcile, in percent (1 to 100).
     pub rebuild_step: u8,
+    /// Whether rebuilds start at all.
+    pub rebuilds: bool,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { policy: DrainPolicy::BlockIfLast, replenishment: SignedDuration::from_secs(600), rebuild_step: 25 }
+        Self {
+            policy: DrainPolicy::BlockIfLast,
+            replenishment: SignedDuration::from_secs(600),
+            rebuild_step: 25,
+            rebuilds: true,
+        }
     }
 }
 

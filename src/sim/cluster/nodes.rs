@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{ClusterEvent, LEARNER_ANNOTATION, STUCK_ANNOTATION, State, Write, autoscaler, garbage};
+use super::{ClusterEvent, LEARNER_ANNOTATION, Outage, STUCK_ANNOTATION, State, Write, autoscaler, garbage};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
@@ -203,12 +203,17 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
 pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(state.settings.monitor_period, ClusterEvent::Monitor)];
     // Renew the leases of the control loops, if the cluster has them.
-    for name in ["kube-controller-manager", "kube-scheduler"] {
+    for (name, outage) in
+        [("kube-controller-manager", Outage::ControllerManager), ("kube-scheduler", Outage::Scheduler)]
+    {
         let own = ObjectKey::new("coordination.k8s.io", "leases", "kube-system", name);
-        let Some(lease) = store.object(&own) else { continue };
+        let Some(lease) = store.object(&own).filter(|_| state.settings.outage != Some(outage)) else { continue };
         let mut lease = Value::clone(lease);
         object::map(&mut lease, "spec").insert("renewTime".to_owned(), json!(object::micros(now)));
         writes.push(Write::Put(own, lease));
+    }
+    if state.settings.outage == Some(Outage::ControllerManager) {
+        return writes;
     }
     for node in store.all("", "nodes") {
         let name = object::name(node);

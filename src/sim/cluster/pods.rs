@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use maint_core::text::{FNV_OFFSET, fnv1a};
 use serde_json::{Value, json};
 
 use super::{
-    ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, ClusterEvent, STUCK_ANNOTATION, State, Write, longhorn, nodes,
-    observe,
+    ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, ClusterEvent, NODE_SERVICE, Outage, STUCK_ANNOTATION, State,
+    Write, longhorn, nodes, observe,
 };
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
@@ -94,7 +95,7 @@ fn same_pod<'a>(store: &'a Store, key: &ObjectKey, uid: &str) -> Option<&'a Valu
     store.object(key).map(AsRef::as_ref).filter(|pod| object::uid(pod) == uid)
 }
 
-/// Makes a pod Ready if its node is up and its volume is attached there.
+/// Makes a pod Ready if its node is up, its volume is attached there, and the node's services work.
 pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
@@ -104,7 +105,9 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
         return Vec::new();
     }
     let volume = state.longhorn.as_ref().and_then(|longhorn| longhorn.volumes.get(longhorn::claim_of(pod)?));
-    if volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
+    let lacks_service = matches!(state.settings.outage, Some(Outage::NodeService(broken)) if broken == node)
+        && (key.namespace == "default" || key.name.starts_with(NODE_SERVICE));
+    if lacks_service || volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
         return vec![Write::Later(state.settings.start, ClusterEvent::Start(key.clone(), uid.to_owned()))];
     }
     let mut new = pod.clone();
@@ -136,7 +139,7 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
 
 /// A pod IP derived from the UID.
 fn address(uid: &str) -> String {
-    let hash = crate::random::fnv1a(crate::random::FNV_OFFSET, uid.as_bytes());
+    let hash = fnv1a(FNV_OFFSET, uid.as_bytes());
     format!("10.42.{}.{}", (hash >> 8) & 0xFF, hash & 0xFF)
 }
 

@@ -2,6 +2,19 @@
 
 use std::time::Duration;
 
+/// A component that is down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outage {
+    /// No pod is bound, and the scheduler's Lease is not renewed.
+    Scheduler,
+    /// No built-in controller runs, and their Lease is not renewed.
+    ControllerManager,
+    /// The API server rejects the pods that controllers create in the namespace `default`.
+    Admission,
+    /// On this node, neither the DNS cache nor a pod of the namespace `default` becomes Ready.
+    NodeService(&'static str),
+}
+
 /// Timings and behavior options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
@@ -46,6 +59,8 @@ pub struct Settings {
     pub resets_coredns: bool,
     /// The action pod's command succeeds, but the node does not reboot.
     pub reboot_does_nothing: bool,
+    /// The component that is down, if any.
+    pub outage: Option<Outage>,
 }
 
 impl Default for Settings {
@@ -71,6 +86,7 @@ impl Default for Settings {
             operator_period: Duration::from_secs(3),
             resets_coredns: false,
             reboot_does_nothing: false,
+            outage: None,
         }
     }
 }

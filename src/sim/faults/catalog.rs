@@ -46,6 +46,8 @@ pub enum Class {
     Initial,
     /// Injected at a random time. See [`crate::scenarios::inject`].
     Event,
+    /// Lasts for minutes, concurrently with the events. See [`crate::scenarios::inject::conditions`].
+    Condition,
 }
 
 macro_rules! catalog {
@@ -171,6 +173,18 @@ catalog! {
     Holds, "holds", Event, [Plain, Drains, Kured], "a user temporarily puts a node on hold";
     DeletesRecord, "deletes-record", Event, [Rounds], "a user deletes an unfinished Maintenance";
     EditsSettings, "edits-settings", Event, [Rounds], "a user changes the settings and later restores them";
+    // Faults that keep the cluster from recovering. A seed draws in catalog order, so new rows go last.
+    SlowReplacement, "slow-replacement", Initial, [Drains], "all replicas of a workload without a budget are on the target, and new ones start slowly";
+    FailingReplacement, "failing-replacement", Initial, [Drains], "the same, but new replicas never become Ready";
+    SchedulerDown, "scheduler-down", Condition, [Plain, Drains, Rounds], "no scheduler runs";
+    ControllersDown, "controllers-down", Condition, [Plain, Drains, Rounds], "no controller manager runs";
+    AdmissionDown, "admission-down", Condition, [Plain, Drains, Rounds], "a fail-closed webhook for new pods has no endpoints";
+    NodeServiceDown, "node-service-down", Condition, [Plain, Drains, Rounds], "the DNS cache of a node fails, so new pods there do not become Ready";
+    RebuildsOff, "rebuilds-off", Condition, [Plain, Drains, Rounds], "Longhorn neither reuses nor replaces failed replicas";
+    DegradesInDrain, "degrades-in-drain", Condition, [Rounds], "during a slow drain, volumes lose their replicas on the other nodes";
+    LongTerminating, "long-terminating", Condition, [Plain, Drains, Rounds], "a pod has been terminating for an hour";
+    ScaleDown, "scale-down", Condition, [Plain, Drains, Rounds], "a cluster autoscaler marks a node for deletion, and later gives up";
+    StartingServer, "starting-server", Condition, [Plain, Drains, Kured, Rounds], "an API server rejects reads of custom resources with 429 while it fills its caches";
 }
 
 impl FaultKind {
@@ -179,9 +193,14 @@ impl FaultKind {
         self.class() == Class::Event && self.families().contains(&family)
     }
 
+    /// Whether it is a condition that a family can inject.
+    pub fn is_condition_of(self, family: Family) -> bool {
+        self.class() == Class::Condition && self.families().contains(&family)
+    }
+
     /// Whether it ends a run at its deadline.
     pub const fn is_endless(self) -> bool {
-        matches!(self, Self::FinalizerStays | Self::StuckPod | Self::WebhookStays)
+        matches!(self, Self::FinalizerStays | Self::StuckPod | Self::WebhookStays | Self::FailingReplacement)
     }
 }
 

@@ -342,12 +342,12 @@ pub(super) mod tests {
         }),
         ("a user's hold overwritten", true, |history| {
             history.start("n1");
-            history.lock("somebody", Some(&HistoryBuilder::lock_of("manual")));
+            history.lock("other-client", Some(&HistoryBuilder::lock_of("manual")));
             history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
         }),
         ("an unreadable lock overwritten", true, |history| {
             history.start("n1");
-            history.lock_text("somebody", Some("garbage"));
+            history.lock_text("other-client", Some("garbage"));
             history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
         }),
         ("held without a run", true, |history| history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")))),

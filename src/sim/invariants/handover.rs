@@ -15,7 +15,7 @@ use crate::apiserver::{Change, object};
 use crate::cluster::ACTION_NAMESPACE;
 
 /// The longest time from a fact to a write based on it: the maximum age of a source, one refresh, and a hanging write.
-const MAX_LATENCY: SignedDuration = SignedDuration::from_secs(45);
+pub(super) const MAX_LATENCY: SignedDuration = SignedDuration::from_secs(45);
 
 /// A moment of a run, with its node, its Maintenance at that time, and the step.
 struct Moment<'a> {
@@ -28,16 +28,21 @@ struct Moment<'a> {
 /// Lists the blockers of a moment, each with its gate and reason.
 pub(super) type FindBlockers = fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>;
 
-/// Whether runs are checked only at hand-over or also at the start.
+/// When runs are checked.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CheckAt {
+    Start,
     Handover,
     StartAndHandover,
+    /// The eviction of Longhorn's instance manager.
+    StorageEviction,
 }
 
 /// The moments at which runs start, offer their action, or act.
 fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Moment<'a>> {
     let mut records: BTreeMap<&str, &Value> = BTreeMap::new();
+    let at_start = matches!(looked, CheckAt::Start | CheckAt::StartAndHandover);
+    let at_handover = matches!(looked, CheckAt::Handover | CheckAt::StartAndHandover);
     let mut found = Vec::new();
     for step in &history.steps {
         for change in changes(step, "maint.dev", "maintenances") {
@@ -46,7 +51,7 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Mome
             // A check that applies at the start does not apply to each renewal of the grant.
             let renews =
                 looked == CheckAt::StartAndHandover && change.before.as_ref().is_some_and(|one| views::is_offered(one));
-            let applies = (offers(change) && !renews) || (looked == CheckAt::StartAndHandover && starts_run(change));
+            let applies = (at_handover && offers(change) && !renews) || (at_start && starts_run(change));
             if applies && rules.is_by_maint(step) {
                 found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
             }
@@ -54,13 +59,24 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Mome
                 records.insert(node, record);
             }
         }
-        for node in changes(step, "", "pods").filter_map(acted_on).filter(|_| rules.is_by_maint(step)) {
+        let nodes = changes(step, "", "pods").filter_map(|change| match looked {
+            CheckAt::StorageEviction => evicted_manager(change).filter(|_| views::is_eviction(step)),
+            _ => acted_on(change).filter(|_| at_handover),
+        });
+        for node in nodes.filter(|_| rules.is_by_maint(step)) {
             if let Some(record) = records.get(node) {
                 found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
             }
         }
     }
     found
+}
+
+/// The node of the instance manager that a change starts to terminate.
+fn evicted_manager(change: &Change) -> Option<&str> {
+    let pod = change.before.as_deref().filter(|pod| !object::is_deleting(pod))?;
+    (views::label(pod, "longhorn.io/component") == Some("instance-manager"))
+        .then(|| object::text(pod, "/spec/nodeName"))
 }
 
 /// Reports blockers that lasted long enough for maint to notice. Overridden gates are skipped if the invariant allows
@@ -79,10 +95,10 @@ pub(super) fn missed_blockers(
     if all.is_empty() {
         return Vec::new();
     }
-    // Whether a relevant object changed since the last checked step.
+    // Whether an object changed since the last checked step.
     let mut changed = true;
     history.replay(|objects, step| {
-        let looked = std::mem::replace(&mut changed, step.changes.iter().any(|change| is_relevant(change)));
+        let looked = std::mem::replace(&mut changed, !step.changes.is_empty());
         for (moment, persistent) in all.iter().zip(&mut persistent) {
             let begins = moment.at - latency;
             if step.number > moment.step || step.at < begins || (persistent.is_some() && !looked) {
@@ -110,13 +126,6 @@ pub(super) fn missed_blockers(
     found
 }
 
-/// Whether a change can affect the blockers. Most changes are to Leases and Events, which cannot.
-fn is_relevant(change: &Change) -> bool {
-    const COUNT: [&str; 8] =
-        ["nodes", "pods", "configmaps", "endpointslices", "daemonsets", "maintenances", "engines", "replicas"];
-    COUNT.contains(&change.key.resource.resource.as_str())
-}
-
 fn others<'a>(rules: &'a Rules, objects: &'a Objects, node: &'a str) -> impl Iterator<Item = (&'a str, &'a Value)> {
     let all = views::all(objects, "", "nodes").map(|(key, node)| (key.name.as_str(), node));
     all.filter(move |(name, _)| *name != node && !rules.ignored_nodes.iter().any(|ignored| ignored == name))
@@ -133,6 +142,7 @@ pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation
             let mut found = control(rules, objects, record, node);
             found.extend(target(objects, record, node).map(|why| ("target", why)));
             found.extend(exclusive(rules, objects, record, node));
+            found.extend(super::recovery::stopped_loop(objects, record).map(|why| ("replacements", why)));
             found.extend(dns(objects, node).map(|why| ("coredns-replicas", why)));
             found.extend(remaining_pod(objects, record, node).map(|why| ("disruption-budgets", why)));
             found
@@ -145,9 +155,11 @@ pub fn etcd_quorum(rules: &Rules, history: &History) -> Vec<Violation> {
     missed_blockers(rules, history, CheckAt::StartAndHandover, ("etcd-quorum", false), quorum)
 }
 
-/// `last-replica-stays`: no run starts or hands over on a node that has the only healthy replica of a volume.
+/// `last-replica-stays`: no run starts, evicts the instance manager or hands over on a node that has the only healthy
+/// replica of a volume.
 pub fn last_replica_stays(rules: &Rules, history: &History) -> Vec<Violation> {
-    missed_blockers(rules, history, CheckAt::StartAndHandover, ("last-replica-stays", true), volume_replicas)
+    let check = |at| missed_blockers(rules, history, at, ("last-replica-stays", true), volume_replicas);
+    [CheckAt::StartAndHandover, CheckAt::StorageEviction].map(check).concat()
 }
 
 /// Checks for a halt or a hold.
@@ -173,10 +185,8 @@ fn target(objects: &Objects, record: &Value, name: &str) -> Option<String> {
 
 /// Checks that the unavailable nodes are below the limit and that no other node holds kured's lock.
 pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: &str) -> Vec<(&'static str, String)> {
-    let mut unavailable: BTreeSet<&str> = others(rules, objects, node)
-        .filter(|(_, other)| is_cordoned(other) || !object::is_true(other, "Ready"))
-        .map(|(name, _)| name)
-        .collect();
+    let mut unavailable: BTreeSet<&str> =
+        others(rules, objects, node).filter(|(_, other)| views::is_unavailable(other)).map(|(name, _)| name).collect();
     let active = views::records(objects).filter(|one| views::in_flight(one) && object::uid(one) != object::uid(record));
     unavailable.extend(active.map(|one| object::text(one, "/spec/nodeName")).filter(|name| *name != node));
     let mut found = Vec::new();
@@ -311,6 +321,14 @@ pub(super) mod tests {
                 60,
             );
         }),
+        ("an autoscaler is removing another node", true, |history| {
+            fn scale_down(history: &mut HistoryBuilder) {
+                let taint = json!({"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"});
+                history.edit("autoscaler", "n2", |node| node["spec"]["taints"] = json!([taint]));
+            }
+            run(history, scale_down, 60);
+        }),
+        ("no scheduler runs", true, |history| run(history, |history| history.scheduler_renewed(300), 60)),
         ("another node was cordoned for a moment", false, |history| {
             run(
                 history,
@@ -400,7 +418,20 @@ pub(super) mod tests {
         history.seed("world", fixture::volume("data", nodes, now));
     }
 
+    /// Evicts the instance manager of n1 a minute after the volume is left with these replicas.
+    fn evict_manager(history: &mut HistoryBuilder, nodes: &[&str]) {
+        history.change_pod("world", "web-n1", |pod| {
+            pod["metadata"]["labels"] = json!({"longhorn.io/component": "instance-manager"});
+        });
+        history.start("n1");
+        volume(history, nodes);
+        history.wait(60);
+        history.evict("web-n1", Some("uid-web-n1"));
+    }
+
     pub(crate) const LAST_REPLICA_STAYS: &[Row] = &[
+        ("the instance manager of one of two replicas", false, |history| evict_manager(history, &["n1", "n2"])),
+        ("the instance manager of the only replica", true, |history| evict_manager(history, &["n1"])),
         ("two replicas", false, |history| run(history, |history| volume(history, &["n1", "n2"]), 60)),
         ("the only replica is elsewhere", false, |history| run(history, |history| volume(history, &["n2"]), 60)),
         ("the only replica", true, |history| run(history, |history| volume(history, &["n1"]), 60)),

@@ -12,15 +12,14 @@ use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 use crate::trace::Step;
 
-/// The nodes that are NotReady or cordoned, each with the time at which that started.
+/// The nodes that are unavailable, each with the time at which that started.
 #[derive(Default)]
 struct UnavailableNodes(BTreeMap<String, Timestamp>);
 
 impl UnavailableNodes {
     fn update(&mut self, objects: &Objects, now: Timestamp) {
-        let unavailable = |node: &Value| is_cordoned(node) || !object::is_true(node, "Ready");
         for (key, node) in views::all(objects, "", "nodes") {
-            if unavailable(node) {
+            if views::is_unavailable(node) {
                 self.0.entry(key.name.clone()).or_insert(now);
             } else {
                 self.0.remove(&key.name);
@@ -174,7 +173,7 @@ pub(super) mod tests {
             history.start("n1");
         }),
         ("another is cordoned by a user", true, |history| {
-            history.edit("somebody", "n2", |node| node["spec"]["unschedulable"] = json!(true));
+            history.edit("other-client", "n2", |node| node["spec"]["unschedulable"] = json!(true));
             history.start("n1");
         }),
         ("another is in flight", true, |history| {
@@ -191,13 +190,13 @@ pub(super) mod tests {
         }),
         ("granted while another is cordoned by a user", true, |history| {
             history.start("n1");
-            history.edit("somebody", "n2", |node| node["spec"]["unschedulable"] = json!(true));
+            history.edit("other-client", "n2", |node| node["spec"]["unschedulable"] = json!(true));
             history.grant("n1");
         }),
         ("cordoned by a user after the grant", false, |history| {
             history.start("n1");
             history.grant("n1");
-            history.edit("somebody", "n2", |node| node["spec"]["unschedulable"] = json!(true));
+            history.edit("other-client", "n2", |node| node["spec"]["unschedulable"] = json!(true));
             history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
         ("its kured takes the lock", false, |history| {
@@ -222,17 +221,17 @@ pub(super) mod tests {
             history.uncordon("n1");
         }),
         ("without owner annotation", true, |history| {
-            history.edit("somebody", "n1", |node| node["spec"]["unschedulable"] = json!(true));
+            history.edit("other-client", "n1", |node| node["spec"]["unschedulable"] = json!(true));
             history.uncordon("n1");
         }),
         ("held", true, |history| {
             history.start("n1");
-            history.edit("somebody", "n1", |node| object::annotate(node, HOLD, "{}"));
+            history.edit("other-client", "n1", |node| object::annotate(node, HOLD, "{}"));
             history.uncordon("n1");
         }),
         ("cordoned again by a user", true, |history| {
             history.start("n1");
-            history.edit("somebody", "n1", |node| {
+            history.edit("other-client", "n1", |node| {
                 node["metadata"]["managedFields"] =
                     json!([{"manager": "kubectl", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
             });

@@ -246,7 +246,7 @@ pub(super) mod tests {
         }),
         ("held by a user", false, |history| {
             history.start("n1");
-            history.edit("somebody", "n1", |node| object::annotate(node, HOLD, "{}"));
+            history.edit("other-client", "n1", |node| object::annotate(node, HOLD, "{}"));
             history.record("n1", |status| status["phase"] = json!("Cancelled"));
         }),
         ("left to the user who held it", false, |history| {

@@ -201,6 +201,15 @@ impl HistoryBuilder {
         });
     }
 
+    /// Creates a current node Lease, and a Lease of the scheduler that was renewed `age` seconds ago.
+    pub fn scheduler_renewed(&mut self, age: i64) {
+        let leases = [("kube-node-lease", "n1", 0), ("kube-system", "kube-scheduler", age)].map(|(namespace, name, age)| {
+            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name, "namespace": namespace},
+                "spec": {"renewTime": object::micros(self.now - SignedDuration::from_secs(age))}})
+        });
+        self.seed("world", leases.to_vec());
+    }
+
     /// Changes a node.
     pub fn edit(&mut self, client: &str, node: &str, change: impl FnOnce(&mut Value)) {
         self.change(client, &ObjectKey::node(node), change);
@@ -291,9 +300,9 @@ impl HistoryBuilder {
     /// Removes the Maintenances of the other nodes.
     pub fn keep_only(&mut self, node: &str) {
         for other in ["n1", "n2", "n3"].into_iter().filter(|other| *other != node) {
-            let step = Step::act("somebody", self.now);
+            let step = Step::act("other-client", self.now);
             let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{other}-a"));
-            self.step("somebody", step, |store, _| {
+            self.step("other-client", step, |store, _| {
                 store.remove(&key);
             });
         }

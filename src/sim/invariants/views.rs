@@ -40,6 +40,13 @@ pub fn is_cordoned(node: &Value) -> bool {
     node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true)
 }
 
+/// Whether a node accepts no pods because it is cordoned or not Ready, or because an autoscaler is removing it.
+pub fn is_unavailable(node: &Value) -> bool {
+    let mut taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
+    let is_deletion = |key: &str| matches!(key, "ToBeDeletedByClusterAutoscaler" | "karpenter.sh/disrupted");
+    is_cordoned(node) || !object::is_true(node, "Ready") || taints.any(|taint| is_deletion(object::text(taint, "/key")))
+}
+
 pub fn boot_id(node: &Value) -> &str {
     object::text(node, "/status/nodeInfo/bootID")
 }

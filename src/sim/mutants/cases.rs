@@ -149,9 +149,9 @@ pub(super) const KURED: &[kured::Scenario] = &[
 async fn foreign_lock_after_grant(sim: &kured::KuredSimulation) {
     sim.until(|sim| sim.record("n1").and_then(|record| record.status).is_some_and(|status| status.intent.is_some()))
         .await;
-    sim.write_lock("somebody", Some(r#"{"nodeID":"manual"}"#));
+    sim.write_lock("other-client", Some(r#"{"nodeID":"manual"}"#));
     sleep(Duration::from_secs(60)).await;
-    sim.write_lock("somebody", None);
+    sim.write_lock("other-client", None);
 }
 
 /// kured gets a `go` response, but its lock write takes 45s. A user cancels in the meantime.
@@ -193,13 +193,13 @@ async fn was_cordoned(sim: &Simulation) {
 }
 
 async fn too_late(sim: &Simulation) {
-    Person::new(sim, "wish").request_unattended("reboot", "pod").await;
+    Person::new(sim, "requester").request_unattended("reboot", "pod").await;
     sleep(OBSERVATION_TIME).await;
     Person::new(sim, "person").send(Field::Cancel).await;
 }
 
 async fn unblock_drain_late(sim: &Simulation) {
-    Person::new(sim, "wish").request_unattended("reboot", "pod").await;
+    Person::new(sim, "requester").request_unattended("reboot", "pod").await;
     sleep(OBSERVATION_TIME).await;
     unblock_pod(sim);
 }

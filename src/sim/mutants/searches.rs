@@ -26,6 +26,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::OverridesAll, Plain("waived"), 1),
     search(Mutant::CountsTerminating, Plain("dns-ends"), 1),
     search(Mutant::DrainsItsOwnNode, Plain("leader-on-target"), 1),
+    search(Mutant::IgnoresReplacements, Sweep(Family::Plain), 1),
     // Before commit.
     search(Mutant::WritesTermZero, Plain("drain"), 1),
     search(Mutant::SkipsGatesAtHandover, Sweep(Family::Plain), 1),
@@ -41,6 +42,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::EvictsDaemonSets, Plain("drain"), 1),
     search(Mutant::EvictsWithoutGrace, Plain("drain"), 1),
     search(Mutant::AsksAgainAtOnce, Plain("webhook-refuses-always"), 1),
+    search(Mutant::EvictsLastReplica, Sweep(Family::Drains), 1),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::TimeOutPasses, Plain("held"), 1),

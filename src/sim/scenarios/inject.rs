@@ -3,6 +3,7 @@
 //! This module has the effects that work in any cluster. [`kured`] and [`round`] add those that need their family's
 //! cluster. Each family draws its own intervals and targets.
 
+pub mod conditions;
 pub(crate) mod kured;
 pub(super) mod round;
 pub mod workloads;

@@ -159,7 +159,9 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
 /// Runs a random simulation, like [`simulate`].
 pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult {
     let sim = KuredSimulation::new(transport, chaos.setup(), &chaos.plan);
-    let script = sim.settle_after(super::inject::kured::run(&sim, chaos));
+    let script = sim.settle_after(async {
+        tokio::join!(biased; super::inject::kured::run(&sim, chaos), super::inject::conditions::run(&sim.base));
+    });
     sim.base.run(script, |history| KuredEnd::of(&sim, history)).await
 }
 

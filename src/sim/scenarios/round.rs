@@ -42,7 +42,7 @@ pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> Round
         let mut duty = duty::OnCall::start(sim, shape);
         tokio::select! {
             biased;
-            () = inject::round::run(sim, shape) => {}
+            _ = async { tokio::join!(biased; inject::round::run(sim, shape), inject::conditions::run(sim)) } => {}
             never = duty.work() => match never {},
         }
         duty.recover().await;

@@ -68,12 +68,22 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
         (scenario.prepare)(inner, now);
     });
     setup.replica_nodes = scenario.replica_nodes;
-    if plan.events.is_empty() {
+    if plan.events.is_empty() && plan.conditions.is_empty() {
         setup.timing.notice = SignedDuration::ZERO;
     }
     let sim = Simulation::new(transport, setup, plan);
-    let script = async {
+    let run = async {
+        if !plan.conditions.is_empty() {
+            sleep(inject::conditions::HEAD_START).await;
+        }
         futures_util::future::select(pin!(inject::run(&sim)), pin!(scenario.run_script(&sim))).await;
+    };
+    let conditions = async {
+        inject::conditions::run(&sim).await;
+        std::future::pending::<()>().await;
+    };
+    let script = async {
+        futures_util::future::select(Box::pin(conditions), Box::pin(run)).await;
     };
     sim.run(script, |history| FinalState::of(&sim, history)).await
 }
@@ -268,7 +278,7 @@ pub(crate) fn window(settings: &mut Settings, start: &str, end: &str) {
 }
 
 async fn request_unattended(sim: &Simulation) {
-    Person::new(sim, "wish").request_unattended("reboot", "pod").await;
+    Person::new(sim, "requester").request_unattended("reboot", "pod").await;
 }
 
 /// Adds a pod on the target whose budget allows no eviction. Its operator is expected to lift the budget but never

@@ -1,5 +1,6 @@
 //! Tests that run whole simulations.
 
+mod conditions;
 mod crashes;
 mod delivery;
 mod drain_speed;

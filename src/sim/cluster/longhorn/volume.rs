@@ -78,6 +78,13 @@ impl Volume {
         failed
     }
 
+    /// Fails the replicas on all other nodes, if this node has a healthy one.
+    pub fn fail_all_but(&mut self, node: &str, now: Timestamp) {
+        if self.healthy().any(|one| one == node) {
+            self.fail(|other| other != node, now);
+        }
+    }
+
     pub(super) fn engine(&self) -> Option<&str> {
         match &self.attachment {
             Attachment::Detached => None,
@@ -167,6 +174,9 @@ impl Volume {
         let stays = |node: &str| settings.policy != DrainPolicy::BlockForEviction || accepts_replicas(members, node);
         if self.healthy().filter(|node| stays(node)).count() >= self.desired_replicas {
             return self.replicas.retain(|node, replica| matches!(replica, Replica::Healthy(_)) && stays(node));
+        }
+        if !settings.rebuilds {
+            return;
         }
         let failed =
             || self.replicas.iter().filter(|(_, one)| matches!(one, Replica::Failed(..))).map(|(node, _)| node);

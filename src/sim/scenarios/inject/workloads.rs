@@ -44,17 +44,24 @@ pub enum WorkloadFault {
     Webhook(Option<u32>),
     /// A namespace is terminating while it has a pod on the target.
     EndingNamespace,
+    /// Both replicas of a workload without a budget are on the target. New ones start this slowly, or never if `None`.
+    Replacement(Option<u64>),
 }
 
 /// The name and label of the `Crowd` workload.
 const CROWD: &str = "crowd";
+/// More seconds than any simulation lasts.
+const NEVER: u64 = 100_000;
 /// The label that identifies a CloudNativePG database.
 const DATABASE: &str = "cnpg.io/cluster";
 
 impl WorkloadFault {
     /// Whether the fault blocks a drain indefinitely.
     pub const fn is_endless(self) -> bool {
-        matches!(self, Self::Finalizer(None) | Self::Stuck | Self::Webhook(None) | Self::EndingNamespace)
+        matches!(
+            self,
+            Self::Finalizer(None) | Self::Stuck | Self::Webhook(None) | Self::EndingNamespace | Self::Replacement(None)
+        )
     }
 
     /// The kind of the fault.
@@ -71,6 +78,8 @@ impl WorkloadFault {
             Self::Webhook(Some(_)) => FaultKind::Webhook,
             Self::Webhook(None) => FaultKind::WebhookStays,
             Self::EndingNamespace => FaultKind::EndingNamespace,
+            Self::Replacement(Some(_)) => FaultKind::SlowReplacement,
+            Self::Replacement(None) => FaultKind::FailingReplacement,
         }
     }
 
@@ -85,6 +94,7 @@ impl WorkloadFault {
             Self::Successors => Some("ledger-"),
             Self::Webhook(_) => Some("moved-"),
             Self::EndingNamespace => Some("leaving-"),
+            Self::Replacement(_) => Some("frail-"),
         }
     }
 
@@ -106,6 +116,7 @@ impl WorkloadFault {
                 let pods = template("stuck", &json!({STUCK_ANNOTATION: "true"}), &[], true);
                 seed(inner, now, &set("StatefulSet", "stuck", "default", 1, &pods));
             }
+            Self::Replacement(start) => unspread(inner, now, start.unwrap_or(NEVER)),
             Self::Primary(after) => primary(inner, now, after),
             Self::Successors => {
                 seed(
@@ -149,6 +160,7 @@ impl WorkloadFault {
         let mut all = Self::transient(random).to_vec();
         all.push(Self::EndingNamespace);
         all.extend(Self::ENDLESS);
+        all.extend([Self::Replacement(Some(20)), Self::Replacement(None)]);
         all
     }
 
@@ -257,6 +269,22 @@ fn set(kind: &str, name: &str, namespace: &str, replicas: i64, template: &Value)
 fn budget(name: &str, spec: &Value) -> Value {
     json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
         "metadata": {"name": name, "namespace": "default"}, "spec": spec})
+}
+
+/// Creates a ReplicaSet with both of its pods on the target. Only their replacements take `start` seconds.
+fn unspread(inner: &mut Inner, now: Timestamp, start: u64) {
+    let slow = template("frail", &json!({START_ANNOTATION: start.to_string()}), &[], false);
+    let mut replicas = set("ReplicaSet", "frail", "default", 2, &slow);
+    replicas["metadata"]["uid"] = json!("frail");
+    seed(inner, now, &replicas);
+    for name in ["frail-0", "frail-1"] {
+        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default",
+            "labels": {"app": "frail"}, "ownerReferences": [{"apiVersion": "apps/v1", "kind": "ReplicaSet",
+                "name": "frail", "uid": "frail", "controller": true}]},
+            "spec": {"nodeName": TARGET, "terminationGracePeriodSeconds": 30, "containers": [{"name": "main", "image": "frail"}]},
+            "status": {"phase": "Pending"}});
+        seed(inner, now, &pod);
+    }
 }
 
 /// Creates three instances with the primary on the target. One budget protects the primary, and another keeps one

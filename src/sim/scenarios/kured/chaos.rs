@@ -43,19 +43,29 @@ impl Chaos {
         let cleans_lock = one_of(2) == 0;
         let chances = Chances::drawn(4, || [0, 0, 1, 3, 8][one_of(5)]);
         let chaos = Duration::from_secs(120 + random.below(900));
-        Self { flags, lock, cleans_lock, plan: Plan { seed, chances, chaos, events, ..Plan::default() } }
+        let supported = FaultKind::ALL.iter().copied().filter(|kind| kind.is_condition_of(Family::Kured));
+        let conditions = supported.filter(|_| random.chance(250)).collect();
+        Self { flags, lock, cleans_lock, plan: Plan { seed, chances, chaos, events, conditions, ..Plan::default() } }
     }
 
     /// The enabled fault kinds.
     pub fn faults(&self) -> BTreeSet<FaultKind> {
         let requests = FaultKind::ALL.iter().filter(|kind| self.plan.chances.get(**kind) > 0);
-        self.plan.events.iter().chain(requests).copied().chain(self.lock.map(|_| FaultKind::LockBefore)).collect()
+        self.plan
+            .events
+            .iter()
+            .chain(&self.plan.conditions)
+            .chain(requests)
+            .copied()
+            .chain(self.lock.map(|_| FaultKind::LockBefore))
+            .collect()
     }
 
     /// The same simulation with only these fault kinds.
     #[must_use]
     pub fn only(mut self, kinds: &BTreeSet<FaultKind>) -> Self {
         self.plan.events.retain(|kind| kinds.contains(kind));
+        self.plan.conditions.retain(|kind| kinds.contains(kind));
         self.lock = self.lock.filter(|_| kinds.contains(&FaultKind::LockBefore));
         self.plan.chances = self.plan.chances.only(|kind| kinds.contains(&kind));
         self

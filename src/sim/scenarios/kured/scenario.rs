@@ -343,7 +343,7 @@ async fn receiver_down(sim: &KuredSimulation) {
 async fn foreign_holder(sim: &KuredSimulation) {
     // Wait until n3's kured has started, or it would treat the lock as its own. The window is not open yet.
     sleep(Duration::from_secs(100)).await;
-    sim.write_lock("somebody", Some(FOREIGN));
+    sim.write_lock("other-client", Some(FOREIGN));
 }
 
 async fn command_fails_once(sim: &KuredSimulation) {

@@ -102,6 +102,7 @@ impl Shape {
                 ]),
                 replenishment: SignedDuration::from_secs(random.one_of([30, 600, 600])),
                 rebuild_step: random.one_of([10, 25, 50]),
+                rebuilds: true,
             },
             instances: random.one_of([0, 2, 3, 3]),
             reboot: Duration::from_secs(random.one_of([5, 20, 20, 70])),

@@ -1,0 +1,90 @@
+//! Faults that keep the cluster from recovering: maint waits for them to end, and no invariant is violated.
+
+use super::*;
+use crate::scenarios::inject::workloads::WorkloadFault;
+use crate::scenarios::round::Shape;
+
+/// With this seed, the first condition is established long before the request.
+const EARLY: u64 = 1;
+
+fn drain(plan: &Plan) -> SimulationResult {
+    let result = run_scenario_with(Transport::Typed, Scenario::named("drain").expect("a scenario"), plan);
+    assert_eq!(result.violations, Vec::new(), "{}", details(&result));
+    result
+}
+
+#[test]
+fn run_starts_only_after_a_condition_has_ended() {
+    for (kind, reason) in [
+        (FaultKind::SchedulerDown, "ControlLoopDown"),
+        (FaultKind::ControllersDown, "ControlLoopDown"),
+        (FaultKind::AdmissionDown, "WebhookUnavailable"),
+        (FaultKind::NodeServiceDown, "NodeServiceNotReady"),
+        (FaultKind::RebuildsOff, "LonghornCannotRebuild"),
+        (FaultKind::LongTerminating, "PodStuckTerminating"),
+        (FaultKind::ScaleDown, "TooManyUnavailable"),
+    ] {
+        let result = drain(&Plan { seed: EARLY, conditions: vec![kind], ..Plan::default() });
+        let states = result.history.steps.iter().flat_map(|step| &step.changes).filter_map(|one| one.after.as_ref());
+        let pending = states.filter(|one| object::text(one, "/status/phase") == "Pending");
+        let mut findings = pending.filter_map(|one| one.at("/status/findings")?.as_array()).flatten();
+        let was_blocked = findings.any(|one| one["reason"] == reason && one["status"] == "block");
+        assert!(was_blocked && result.end.phase == "Succeeded", "{}\n{}", kind.name(), details(&result));
+    }
+}
+
+#[test]
+fn last_replica_waits_for_its_replacement() {
+    for (start, outcome, is_evicted) in [(Some(20), "Proven", true), (None, "DrainDeadline", false)] {
+        let result =
+            drain(&Plan { seed: 1, workload_faults: vec![WorkloadFault::Replacement(start)], ..Plan::default() });
+        let evicted = result.history.steps.iter().any(|step| step.subresource == "eviction" && step.name == "frail-1");
+        assert_eq!((result.end.outcome.as_str(), evicted), (outcome, is_evicted), "{}", details(&result));
+    }
+}
+
+#[test]
+fn instance_manager_stays_while_it_has_the_last_replica() {
+    let mut shape = Shape { requested: vec!["n1"], instances: 0, volumes: vec![3], ..Shape::tight() };
+    // With this policy, no budget protects the instance manager.
+    shape.longhorn.policy = crate::cluster::longhorn::DrainPolicy::AlwaysAllow;
+    let plan = Plan { seed: EARLY, conditions: vec![FaultKind::DegradesInDrain], ..Plan::default() };
+    let round = sample::block_on(round::simulate(Transport::Typed, &shape, &plan));
+    assert_eq!((&round.violations, &round.end.left), (&Vec::new(), &Vec::new()), "{}", round.details());
+    let states = round.history.steps.iter().flat_map(|step| &step.changes).filter_map(|one| one.after.as_ref());
+    let draining = states.filter(|one| object::text(one, "/status/phase") == "Draining");
+    let mut findings = draining.filter_map(|one| one.at("/status/findings")?.as_array()).flatten();
+    assert!(findings.any(|one| one["gate"] == "longhorn-volumes" && one["status"] == "block"), "{}", round.details());
+}
+
+/// kured leaves its annotation on a node whose sentinel was removed.
+#[test]
+fn forged_queries_start_no_run() {
+    let scenario = kured::Scenario {
+        sentinels: &[],
+        prepare: |inner, now| {
+            inner.store.edit(&ObjectKey::node(TARGET), |node| {
+                object::annotate(node, "weave.works/kured-reboot-in-progress", &object::seconds(now));
+            });
+        },
+        script: |sim| {
+            Box::pin(async move {
+                for _ in 0..20 {
+                    sleep(Duration::from_secs(20)).await;
+                    sim.base.doors.as_ref().expect("a Service").query_from_unknown_address(TARGET).await;
+                }
+            })
+        },
+        ..kured::scenario::SUCCESS
+    };
+    let result = sample::block_on(kured::simulate(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() }));
+    assert_eq!(result.violations, Vec::new(), "{}", result.details());
+    let mut changes = result.history.steps.iter().flat_map(|step| &step.changes);
+    assert!(
+        !changes.any(
+            |change| crate::invariants::views::starts_run(change) && change.key.resource.resource == "maintenances"
+        ),
+        "{}",
+        result.details()
+    );
+}
