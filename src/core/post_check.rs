@@ -24,7 +24,7 @@ use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
 use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenishment_ends, spec_of};
 
-pub(crate) use checks::some_of;
+pub(crate) use checks::SHOWN;
 pub use wait::{Next, Wait};
 
 /// The input of a post-check.

@@ -154,7 +154,8 @@ impl CheckRenderer<'_> {
         .filter_map(|(verdict, status, label)| {
             let named: Vec<String> =
                 nodes.iter().filter(|node| node.verdict == verdict).map(|node| sanitize(&node.name)).collect();
-            (!named.is_empty()).then(|| format!("{} {}", self.style.status(status, label), some_of(&named)))
+            (!named.is_empty())
+                .then(|| format!("{} {}", self.style.status(status, label), list(&named, MAX_NAMES_PER_LINE)))
         })
         .collect();
         parts.join("; ")
@@ -273,10 +274,6 @@ fn common(nodes: &[NodeReport]) -> Vec<&FindingReport> {
 
 const fn is_passing(finding: &FindingReport) -> bool {
     matches!(finding.status, Status::Pass | Status::NotApplicable)
-}
-
-fn some_of(names: &[String]) -> String {
-    list(names.iter().map(String::as_str), MAX_NAMES_PER_LINE)
 }
 
 fn gate_width() -> usize {

@@ -304,7 +304,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
             let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
             let what = format!(
                 "the kubelet on {node} is reachable through API server {} but does not report healthy",
-                some_of(&through)
+                crate::text::list(&through, SHOWN)
             );
             let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
             self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, (what, advice), &paths)
@@ -327,7 +327,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         };
         let format_paths = |paths: &[(&str, &str)]| {
             let names: Vec<String> = paths.iter().map(|(server, node)| format!("{server} to {node}")).collect();
-            some_of(&names.iter().map(String::as_str).collect::<Vec<_>>())
+            crate::text::list(names.iter(), SHOWN)
         };
         let mut found = Vec::new();
         let flapping = of(PathHistory::is_flapping);
@@ -362,7 +362,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
             .iter()
             .map(|cell| format!("API server {} to node {} ({})", cell.server, cell.node, cell.detail))
             .collect();
-        let shown = some_of(&names.iter().map(String::as_str).collect::<Vec<_>>());
+        let shown = crate::text::list(names.iter(), SHOWN);
         let what = format!("{} of {} paths could not be evaluated: {shown}", unknown.len(), self.cells.len());
         let advice = "an unverified path does not count as reachable".to_owned();
         let paths: Vec<(&str, &str)> = unknown.iter().map(|cell| (cell.server, cell.node)).collect();
@@ -383,10 +383,6 @@ fn dial_result<'a>(cell: &ObservedCell<'a>) -> Option<DialResult<'a>> {
 
 fn reconnect_advice(node: &str) -> String {
     format!("reconnecting {node}'s agent (on k3s, restart k3s-agent, or k3s on a server)")
-}
-
-fn some_of(names: &[&str]) -> String {
-    crate::text::list(names, SHOWN)
 }
 
 #[cfg(test)]

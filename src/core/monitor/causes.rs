@@ -13,7 +13,7 @@ use crate::facts::Node;
 use crate::gates::nodes::is_ignored;
 use crate::matrix::Readiness;
 use crate::plan::is_verified;
-use crate::post_check::some_of;
+use crate::post_check::SHOWN;
 
 /// Nodes and Maintenances are read concurrently. For this many seconds, a Maintenance may show success before its Node
 /// shows the annotation.
@@ -65,7 +65,10 @@ impl Causes<'_> {
             ("API server ", self.servers.clone(), " came back"),
         ];
         let parts = parts.iter().filter(|(_, names, _)| !names.is_empty());
-        parts.map(|(before, names, after)| format!("{before}{}{after}", some_of(names))).collect::<Vec<_>>().join("; ")
+        parts
+            .map(|(before, names, after)| format!("{before}{}{after}", crate::text::list(names, SHOWN)))
+            .collect::<Vec<_>>()
+            .join("; ")
     }
 }
 

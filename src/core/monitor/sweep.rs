@@ -18,7 +18,7 @@ use crate::gates::{NO_NODE, nodes};
 use crate::matrix::diagnosis::{Context, ObservedCell, Problem, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
 use crate::notification::Notification;
-use crate::post_check::{evaluate_at_settle, some_of};
+use crate::post_check::{SHOWN, evaluate_at_settle};
 
 /// Maximum number of paths that a report tracks. Further broken paths cause no notification.
 const MAX_PATHS: usize = 100;
@@ -143,7 +143,7 @@ fn unhealthy_paths(input: &Input<'_>, matrix: &Matrix) -> BTreeSet<String> {
 }
 
 fn format_paths(paths: &[String]) -> String {
-    some_of(&paths.iter().map(String::as_str).collect::<Vec<_>>())
+    crate::text::list(paths.iter(), SHOWN)
 }
 
 fn path_name(cell: &Cell) -> String {

@@ -8,14 +8,9 @@ use crate::gates::reading::{document, required};
 use crate::gates::{Draft, GateInput, clocks as compared, nodes as nodes_of};
 
 /// Maximum number of names in a message.
-const SHOWN: usize = 5;
+pub(crate) const SHOWN: usize = 5;
 /// Age in seconds above which the controller manager's Lease, and therefore its counts, are stale. It renews every 2s.
 const CONTROLLER_SECONDS: i64 = 40;
-
-/// `a, b, c, d, e and 2 more`
-pub(crate) fn some_of(names: &[&str]) -> String {
-    crate::text::list(names, SHOWN)
-}
 
 /// The nodes to check: the selected nodes and all control-plane nodes, except ignored ones.
 pub(super) fn checked_nodes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Vec<&'a Node>> {
@@ -28,7 +23,7 @@ pub(super) fn nodes<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
     let Some(all) = required(draft, SourceId::Nodes, &request.facts.nodes) else { return String::new().into() };
     let names: Vec<&str> = all.iter().map(|node| node.metadata.name.as_str()).collect();
     for name in request.nodes.iter().filter(|name| !names.contains(&name.as_str())) {
-        let message = format!("node {name} not found; existing nodes: {}", some_of(&names));
+        let message = format!("node {name} not found; existing nodes: {}", crate::text::list(&names, SHOWN));
         let evidence = Evidence::new(format!("Node {name}"), "metadata.name", "not found", "an existing node");
         draft.block(Reason::TargetNotFound, message, evidence);
     }
@@ -39,8 +34,12 @@ pub(super) fn nodes<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
     let checked = nodes_of::others(input, &all);
     let checked: Vec<&str> = checked.iter().map(|node| node.metadata.name.as_str()).collect();
     match (checked.len(), names.len()) {
-        (some, all) if some == all => format!("{}: {}", crate::text::count(all, "node"), some_of(&checked)),
-        (some, all) => format!("{some} of {} checked: {}", crate::text::count(all, "node"), some_of(&checked)),
+        (some, all) if some == all => {
+            format!("{}: {}", crate::text::count(all, "node"), crate::text::list(&checked, SHOWN))
+        }
+        (some, all) => {
+            format!("{some} of {} checked: {}", crate::text::count(all, "node"), crate::text::list(&checked, SHOWN))
+        }
     }
     .into()
 }
@@ -150,7 +149,7 @@ pub(super) fn boots<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'
             "{} of {} on an unverified boot: {}",
             names.len(),
             crate::text::count(boot_evidence.len(), "node"),
-            some_of(names)
+            crate::text::list(names, SHOWN)
         ),
     };
     PassResult { pass, evidence: boot_evidence }

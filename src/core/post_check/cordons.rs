@@ -3,7 +3,7 @@
 //! A cordoned node gets no pods, and Longhorn neither rebuilds replicas nor starts instance managers on it. A cordon
 //! therefore fails the check unless `maint hold` marks it as intended.
 
-use super::checks::{checked_nodes, some_of};
+use super::checks::{SHOWN, checked_nodes};
 use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Hold, Owner, Reason, SourceId, is_expired};
@@ -37,7 +37,7 @@ pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, i
         check_node(draft, request, node, records.as_deref());
     }
     let names: Vec<&str> = cordoned.iter().map(|node| node.metadata.name.as_str()).collect();
-    format!("cordoned: {}", some_of(&names)).into()
+    format!("cordoned: {}", crate::text::list(&names, SHOWN)).into()
 }
 
 /// The Maintenances, if they were read. Without the CRD, the list is empty.

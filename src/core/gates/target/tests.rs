@@ -62,7 +62,7 @@ fn check(moment: Moment, rows: &[Row]) {
 fn start() {
     use Reason::{TargetCordonedByOther, TargetNotFound, TargetNotReady};
     use Status::{Block, Pass, Unknown, Warn};
-    let rows: [Row; 18] = [
+    let rows: [Row; 20] = [
         ("healthy", |_| {}, Pass, Reason::Passed, "node worker2 is Ready and has no other cordon"),
         (
             "no such node",

@@ -245,10 +245,3 @@ fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
     assert_eq!(count, 4_096);
     assert_eq!(testing::SERVERS.len(), 3);
 }
-
-#[test]
-fn many_names_are_counted() {
-    let names = ["a", "b", "c", "d", "e", "f", "g"];
-    assert_eq!(some_of(&names), "a, b, c, d, e and 2 more");
-    assert_eq!(some_of(&names[..2]), "a, b");
-}
