@@ -24,6 +24,7 @@ mod sim;
 mod terminal;
 #[cfg(test)]
 mod tests;
+mod text_file;
 mod time;
 mod watch;
 

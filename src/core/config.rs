@@ -41,6 +41,7 @@ pub use notify::{Notify, ReceiverKind, ReceiverSettings, SecretSource, Severity}
 pub use parse::{ConfigError, ConfigErrors};
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
+pub(crate) use window::spelling::{kured_time, kured_weekday};
 pub use window::{Mode, TimeOfDay, Weekday, Window, WindowDuration, Zone};
 pub use workloads::{Database, Workloads};
 

@@ -81,3 +81,18 @@ fn applies_a_configured_scope_and_policy() {
     assert!(run.stdout.contains("scope disk-swap, strategy drain (set in the configuration)"), "{run}");
     assert!(!run.stdout.contains(" attachments "), "{run}");
 }
+
+#[test]
+fn json_lists_the_errors() {
+    let (_folder, path) = folder(&[("maint.toml", "\nmod = \"auto\"\n")]);
+    let errors = |name: &str| {
+        let run = maint(&["config", "check", &format!("{path}/{name}"), "-o", "json"]);
+        let document: serde_json::Value = serde_json::from_str(&run.stdout).expect("one document");
+        assert_eq!((run.code, &document["valid"]), (1, &false.into()), "{run}");
+        document["errors"].clone()
+    };
+    let expected =
+        serde_json::json!([{"line": 2, "column": 1, "message": "unknown key `mod`", "help": "did you mean `mode`?"}]);
+    assert_eq!(errors("maint.toml"), expected);
+    assert!(errors("missing.toml")[0]["message"].as_str().is_some_and(|text| text.starts_with("cannot read")));
+}

@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Subcommand;
 use maint_core::api::names;
-use maint_core::config::Settings;
-use serde_json::json;
+use maint_core::config::{ConfigError, ConfigErrors, Settings};
+use serde_json::{Value, json};
 
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, Output, terminal, text_file};
 
 /// Subcommands of `config`.
 #[derive(Debug, Subcommand)]
 pub enum Config {
     /// Validate a configuration file and list all errors
     Check {
-        /// File to validate [default: the value of --config]
+        /// File to validate, or - for stdin [default: the value of --config]
         file: Option<PathBuf>,
     },
     /// Print the effective settings as TOML: those of --config, or else the leader's
@@ -30,18 +30,7 @@ impl Config {
                 let Some(path) = file.as_ref().or(common.config.as_ref()) else {
                     return Err(Failure::usage("no file to check: pass a path, or set --config or MAINT_CONFIG").into());
                 };
-                for warning in read(path, common)?.warnings() {
-                    terminal::stderr(&format!("warning: {warning}\n"))?;
-                }
-                match common.output {
-                    Output::Text => terminal::stdout(&format!("{} is valid\n", path.display()))?,
-                    Output::Json => {
-                        let (api_version, file) = (names::OUTPUT_API_VERSION, path.display().to_string());
-                        terminal::json(
-                            &json!({"apiVersion": api_version, "kind": "ConfigCheck", "file": file, "valid": true}),
-                        )?;
-                    }
-                }
+                return check(path, common);
             }
             Self::Show => {
                 let settings = common.installation_if_reachable().await?.settings;
@@ -58,11 +47,55 @@ impl Config {
     }
 }
 
+/// Validates a file. With `-o json`, an invalid or unreadable file also has a document.
+fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
+    let parsed = parse(path);
+    let warnings = parsed.as_ref().map(Settings::warnings).unwrap_or_default();
+    for warning in &warnings {
+        terminal::stderr(&format!("warning: {warning}\n"))?;
+    }
+    match common.output {
+        Output::Text if parsed.is_ok() => terminal::stdout(&format!("{} is valid\n", path.display()))?,
+        Output::Text => {}
+        Output::Json => terminal::json(&json!({
+            "apiVersion": names::OUTPUT_API_VERSION,
+            "kind": "ConfigCheck",
+            "file": path.display().to_string(),
+            "valid": parsed.is_ok(),
+            "errors": parsed.as_ref().err().map(describe).unwrap_or_default(),
+            "warnings": warnings,
+        }))?,
+    }
+    parsed.map(|_| Exit::Success).map_err(|error| render(error, common))
+}
+
+/// The entries of `errors` in the JSON output.
+fn describe(error: &anyhow::Error) -> Vec<Value> {
+    let Some(all) = error.downcast_ref::<ConfigErrors>() else { return vec![json!({"message": format!("{error:#}")})] };
+    let entry = |error: &ConfigError| {
+        let (line, column) = all.position(error);
+        json!({"line": line, "column": column, "message": error.message, "help": error.help})
+    };
+    all.errors.iter().map(entry).collect()
+}
+
 /// Reads a configuration file.
 pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let settings = Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)
-        .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colors_stderr())))?;
+    parse(path).map_err(|error| render(error, common))
+}
+
+fn parse(path: &Path) -> anyhow::Result<Settings> {
+    let text =
+        text_file::read(path, Settings::MAX_FILE_BYTES).with_context(|| format!("cannot read {}", path.display()))?;
+    let settings = Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)?;
     maint_engine::notify::check_templates(&settings).map_err(|error| anyhow::anyhow!("{}: {error}", path.display()))?;
     Ok(settings)
+}
+
+/// Renders the errors of a file with the colors of stderr.
+fn render(error: anyhow::Error, common: &Common) -> anyhow::Error {
+    match error.downcast_ref::<ConfigErrors>() {
+        Some(errors) => anyhow::anyhow!("{}", errors.render(common.colors_stderr())),
+        None => error,
+    }
 }

@@ -3,6 +3,8 @@
 //! Serde stops at the first error. The parser records that error, removes the offending entry and deserializes again
 //! until it succeeds. It then validates the values.
 
+mod repair;
+
 use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
@@ -14,6 +16,13 @@ use super::Settings;
 use super::custom::{Cel, MAX_SOURCE_BYTES};
 use super::rules::RULES;
 use crate::api::UnknownName;
+
+/// The maximum number of errors that are reported.
+const MAX_ERRORS: usize = 20;
+/// The maximum number of mistakes that [`repair`] accepts in one file. Each costs another pass.
+const MAX_REPAIRS: usize = 200;
+/// Separates the help from the problem in a message of serde.
+pub(super) const HELP: &str = "; help: ";
 
 /// One error in a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +45,8 @@ pub struct ConfigErrors {
     pub text: String,
     /// The errors in file order. Never empty.
     pub errors: Vec<ConfigError>,
+    /// Whether the file has more errors than these.
+    pub truncated: bool,
 }
 
 impl ConfigErrors {
@@ -44,12 +55,17 @@ impl ConfigErrors {
         "config-invalid"
     }
 
+    /// The 1-based line and column of an error.
+    pub fn position(&self, error: &ConfigError) -> (usize, usize) {
+        position(&self.text, error.span.start)
+    }
+
     /// `file:line:column: message`, one line each, without the excerpts.
     pub fn lines(&self) -> Vec<String> {
         self.errors
             .iter()
             .map(|error| {
-                let (line, column) = position(&self.text, error.span.start);
+                let (line, column) = self.position(error);
                 format!("{}:{line}:{column}: {}", self.file_name, error.message)
             })
             .collect()
@@ -72,7 +88,9 @@ impl ConfigErrors {
             .collect();
         let renderer = if color { Renderer::styled() } else { Renderer::plain() };
         // Render each error as its own report, because groups in one report share only the width of the line numbers.
-        groups.iter().map(|group| renderer.render(std::slice::from_ref(group))).collect::<Vec<_>>().join("\n\n")
+        let reports = groups.iter().map(|group| renderer.render(std::slice::from_ref(group)));
+        let more = self.truncated.then(|| format!("error: stopped after {MAX_ERRORS} errors; the file has more"));
+        reports.chain(more).collect::<Vec<_>>().join("\n\n")
     }
 }
 
@@ -103,6 +121,9 @@ fn position(text: &str, byte: usize) -> (usize, usize) {
 }
 
 impl Settings {
+    /// The maximum size of a configuration file in bytes, which is that of a ConfigMap.
+    pub const MAX_FILE_BYTES: u64 = 1024 * 1024;
+
     /// Parses a configuration file.
     ///
     /// # Errors
@@ -119,17 +140,21 @@ impl Settings {
     pub fn parse_with(text: &str, file_name: &str, compile: Compile<'_>) -> Result<Self, ConfigErrors> {
         let fail = |mut errors: Vec<ConfigError>| {
             errors.sort_by_key(|error| error.span.start);
-            Err(ConfigErrors { file_name: file_name.to_owned(), text: text.to_owned(), errors })
+            let truncated = errors.len() > MAX_ERRORS;
+            errors.truncate(MAX_ERRORS);
+            Err(ConfigErrors { file_name: file_name.to_owned(), text: text.to_owned(), errors, truncated })
         };
-        let (document, syntax) = DeTable::parse_recoverable(text);
+        let (mut document, syntax) = DeTable::parse_recoverable(text);
         if !syntax.is_empty() {
             return fail(syntax.iter().map(|error| from_toml_error(error, text)).collect());
         }
         let mut errors: Vec<ConfigError> = Vec::new();
         let mut removed_spans: Vec<Range<usize>> = Vec::new();
+        let mut repairs = 0;
         let settings = loop {
             match Self::deserialize(toml::Deserializer::from(without_spans(&document, &removed_spans))) {
                 Ok(settings) => break settings,
+                Err(error) if repairs < MAX_REPAIRS && repair::repair(document.get_mut(), &error) => repairs += 1,
                 Err(error) => {
                     let error = from_toml_error(&error, text);
                     let can_continue = remove_at(without_spans(&document, &removed_spans).get_mut(), &error.span);
@@ -138,7 +163,7 @@ impl Settings {
                         errors.push(error);
                     }
                     // Stop if the entry cannot be removed. The errors found so far are still valid.
-                    if !can_continue {
+                    if !can_continue || errors.len() > MAX_ERRORS {
                         return fail(errors);
                     }
                 }
@@ -146,7 +171,7 @@ impl Settings {
         };
         let rest = without_spans(&document, &removed_spans);
         for rule in RULES {
-            for (path, problem) in (rule.check)(&settings) {
+            for (path, problem) in (rule.check)(&settings).into_iter().take(MAX_ERRORS + 1) {
                 if problem.starts_with(IS_MISSING) && was_removed(&path, &problem, rest.get_ref(), document.get_ref()) {
                     continue;
                 }
@@ -326,6 +351,13 @@ fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
             |nearest| format!("did you mean `{nearest}`?"),
         );
         return ConfigError { span, message: format!("unknown key `{}`", unknown.name), help: Some(help) };
+    }
+    if let Some((problem, help)) = message.split_once(HELP) {
+        return ConfigError { span, message: problem.to_owned(), help: Some(help.to_owned()) };
+    }
+    if message.starts_with("duplicate key") {
+        let help = "keep only one definition; a line `key = []` conflicts with `[[key]]` entries";
+        return ConfigError { span, message, help: Some(help.to_owned()) };
     }
     // An `UnknownName` message includes a suggestion and the known names. Show those as help.
     if message.starts_with("unknown ")

@@ -3,6 +3,8 @@
 //! Time zones come from the bundled database, never from the host. The CLI, the service and the simulator therefore
 //! agree, and the image needs no time zone files.
 
+pub(super) mod spelling;
+
 use std::fmt;
 use std::str::FromStr;
 
@@ -11,7 +13,7 @@ use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{SignedDuration, Span, SpanRelativeTo};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::api::UnknownName;
+use super::parse::HELP;
 
 crate::api::names! {
     /// Whether maint starts unattended runs. Manual runs depend only on the gates.
@@ -46,7 +48,13 @@ crate::api::names! {
 impl Weekday {
     /// The day of the week of a date.
     pub fn of(date: civil::Date) -> Self {
-        match date.weekday() {
+        date.weekday().into()
+    }
+}
+
+impl From<civil::Weekday> for Weekday {
+    fn from(day: civil::Weekday) -> Self {
+        match day {
             civil::Weekday::Monday => Self::Monday,
             civil::Weekday::Tuesday => Self::Tuesday,
             civil::Weekday::Wednesday => Self::Wednesday,
@@ -65,6 +73,7 @@ pub struct Window {
     /// The window's kebab-case name, which identifies its occurrences and reports.
     pub name: String,
     /// Days on which the window opens. A window that extends past midnight belongs to the day on which it opened.
+    #[serde(deserialize_with = "spelling::days")]
     pub days: Vec<Weekday>,
     /// The local time at which the window opens.
     pub start: TimeOfDay,
@@ -72,7 +81,7 @@ pub struct Window {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration: Option<WindowDuration>,
     /// The local time at which the window closes. A time before `start` means the next day.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "spelling::end")]
     pub end: Option<TimeOfDay>,
     /// The time zone of `start` and `end`.
     pub zone: Zone,
@@ -82,11 +91,17 @@ impl Window {
     /// The maximum duration: one week, after which the window repeats.
     pub const MAX_DURATION: WindowDuration = WindowDuration::from_minutes(7 * 24 * 60);
 
+    /// Whether the window lasts from one midnight to the next.
+    pub fn is_full_day(&self) -> bool {
+        self.start == TimeOfDay::MIDNIGHT && self.end == Some(TimeOfDay::MIDNIGHT)
+    }
+
     /// Returns the duration on a day without a daylight saving change, or `None` if neither `duration` nor `end` is
     /// set.
     pub fn nominal_duration(&self) -> Option<WindowDuration> {
         match (self.duration, self.end) {
             (Some(duration), _) => Some(duration),
+            (None, Some(_)) if self.is_full_day() => Some(WindowDuration::from_minutes(24 * 60)),
             (None, Some(end)) => {
                 let minutes = |time: TimeOfDay| i64::from(time.0.hour()) * 60 + i64::from(time.0.minute());
                 let day = 24 * 60;
@@ -101,14 +116,26 @@ impl Window {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TimeOfDay(pub Time);
 
+impl TimeOfDay {
+    /// 00:00.
+    pub const MIDNIGHT: Self = Self(Time::midnight());
+
+    /// The minute that contains `time`.
+    pub fn starting_with(time: Time) -> Self {
+        Self(time.wrapping_sub(SignedDuration::from_secs(time.second().into())))
+    }
+
+    /// The end of a window whose last second is `time`, as in kured: 23:59:59 is midnight.
+    pub fn ending_with(time: Time) -> Self {
+        Self::starting_with(time.wrapping_add(SignedDuration::from_secs(1)))
+    }
+}
+
 impl FromStr for TimeOfDay {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("`{text}` is not a valid time of day, expected HH:MM from 00:00 to 23:59");
-        // jiff also accepts other formats, such as a full date and time.
-        let plain = text.len() == 5 && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b':');
-        text.parse().ok().filter(|_| plain).map(Self).ok_or_else(invalid)
+        spelling::time(text).map(Self::starting_with)
     }
 }
 
@@ -173,15 +200,31 @@ impl FromStr for Zone {
         let database = TimeZoneDatabase::bundled();
         match database.get(name) {
             Ok(zone) if zone.iana_name().is_some() && !zone.is_unknown() => Ok(Self(zone)),
-            _ => {
-                // The full list is too long to print, so only suggest the closest match.
-                let known = database.available().map(|known| known.as_str().to_owned()).collect();
-                Err(match UnknownName::new("time zone", name, known).nearest {
-                    Some(nearest) => format!("unknown time zone `{name}`, did you mean `{nearest}`?"),
-                    None => format!("unknown time zone `{name}`; known: IANA names such as Europe/Berlin, and UTC"),
-                })
-            }
+            _ => Err(unknown_zone(name, &database)),
         }
+    }
+}
+
+/// The error for an unknown zone. It suggests only the same city or a typo, because a similar name may have another
+/// offset.
+fn unknown_zone(name: &str, database: &TimeZoneDatabase) -> String {
+    if name.contains(|c: char| c.is_ascii_digit()) {
+        return format!(
+            "unknown time zone `{name}`{HELP}an offset does not follow daylight saving time; use the IANA name of \
+             your region, in the form Area/City (`timedatectl` shows it), or write the times in UTC"
+        );
+    }
+    let written = name.trim().to_lowercase().replace(' ', "_");
+    let city = |zone: &str| zone.rsplit('/').next().unwrap_or_default().to_owned();
+    let distance = |known: &str| match known.to_lowercase() {
+        known if known.contains('/') && city(&known) == city(&written) => Some(0),
+        known if written.contains('/') => Some(strsim::damerau_levenshtein(&known, &written)).filter(|edits| *edits == 1),
+        _ => None,
+    };
+    let known = database.available().map(|known| known.as_str().to_owned());
+    match known.filter_map(|known| Some((distance(&known)?, known))).min() {
+        Some((_, nearest)) => format!("unknown time zone `{name}`, did you mean `{nearest}`?"),
+        None => format!("unknown time zone `{name}`{HELP}use an IANA name in the form Area/City, or UTC"),
     }
 }
 
@@ -202,8 +245,7 @@ macro_rules! as_text {
 
         impl<'de> Deserialize<'de> for $type {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let text = <std::borrow::Cow<'de, str> as Deserialize>::deserialize(deserializer)?;
-                text.parse().map_err(de::Error::custom)
+                spelling::text(deserializer)?.parse().map_err(de::Error::custom)
             }
         }
     )* };
@@ -223,8 +265,8 @@ mod tests {
             ("a time", shown::<TimeOfDay>("22:30"), Ok("22:30")),
             ("midnight", shown::<TimeOfDay>("00:00"), Ok("00:00")),
             ("no 24:00", shown::<TimeOfDay>("24:00"), Err("`24:00` is not a valid time of day")),
-            ("no seconds", shown::<TimeOfDay>("22:30:15"), Err("`22:30:15` is not a valid time of day")),
-            ("not short", shown::<TimeOfDay>("7:00"), Err("`7:00` is not a valid time of day")),
+            ("seconds", shown::<TimeOfDay>("22:30:15"), Ok("22:30")),
+            ("short", shown::<TimeOfDay>("7:00"), Ok("07:00")),
             ("no dots", shown::<TimeOfDay>("22.30"), Err("`22.30` is not a valid time of day")),
             ("hours", shown::<WindowDuration>("6h"), Ok("6h")),
             ("hours and minutes", shown::<WindowDuration>("1h 30m"), Ok("1h30m")),
@@ -245,7 +287,9 @@ mod tests {
                 shown::<Zone>("Europe/Berln"),
                 Err("unknown time zone `Europe/Berln`, did you mean `Europe/Berlin`?"),
             ),
-            ("no abbreviation", shown::<Zone>("CEST-7"), Err("unknown time zone `CEST-7`")),
+            ("a city", shown::<Zone>("new york"), Err("unknown time zone `new york`, did you mean `America/New_York`?")),
+            ("an offset", shown::<Zone>("UTC+1"), Err("unknown time zone `UTC+1`; help: an offset does not follow")),
+            ("an abbreviation", shown::<Zone>("PST"), Err("unknown time zone `PST`; help: use an IANA name")),
             ("jiff's placeholder zone", shown::<Zone>("Etc/Unknown"), Err("unknown time zone `Etc/Unknown`")),
         ];
         for (name, got, expected) in rows {

@@ -12,6 +12,7 @@ use jiff::{Timestamp, ToSpan, Zoned};
 
 use super::flag::Flag;
 use super::flags::{FlagProblem, Flags};
+use crate::config::{self, TimeOfDay, kured_time, kured_weekday};
 
 /// Days to search for the next window. Every weekday recurs within this span.
 const DAYS_AHEAD: usize = 8;
@@ -39,13 +40,13 @@ impl Window {
         };
         let mut days = BTreeSet::new();
         for text in flags.list(Flag::RebootDays)?.iter().filter(|text| !text.is_empty()) {
-            let day = weekday(text)
+            let day = kured_weekday(text)
                 .ok_or_else(|| invalid(Flag::RebootDays, text, "days such as mon, or 0 to 6 from Sunday"))?;
             days.insert(day.to_sunday_zero_offset());
         }
         let at = |flag: Flag| -> Result<Time, FlagProblem> {
             let text = flags.text(flag)?;
-            time(&text).ok_or_else(|| invalid(flag, &text, "a time such as 22:00"))
+            kured_time(&text).ok_or_else(|| invalid(flag, &text, "a time such as 22:00"))
         };
         let (start, end) = (at(Flag::StartTime)?, at(Flag::EndTime)?);
         let name = flags.text(Flag::TimeZone)?;
@@ -68,6 +69,25 @@ impl Window {
     /// The days, times and zone, formatted for messages.
     pub fn description(&self) -> &str {
         &self.description
+    }
+
+    /// maint's windows that are open at the same times, to the minute. Returns `None` for a zone that maint lacks.
+    pub fn to_windows(&self) -> Option<Vec<config::Window>> {
+        let zone: config::Zone = self.zone.iana_name().unwrap_or("UTC").parse().ok()?;
+        let is_listed = |day: &Weekday| self.days.contains(&day.to_sunday_zero_offset());
+        let days: Vec<config::Weekday> =
+            Weekday::Monday.cycle_forward().take(7).filter(is_listed).map(Into::into).collect();
+        let window = |name: &str, start, end| {
+            let (name, days, zone) = (name.to_owned(), days.clone(), zone.clone());
+            config::Window { name, days, start, duration: None, end: Some(end), zone }
+        };
+        let (start, end) = (TimeOfDay::starting_with(self.start), TimeOfDay::ending_with(self.end));
+        Some(if self.midnight_warning().is_none() {
+            vec![window("reboots", start, end)]
+        } else {
+            let early = (end != TimeOfDay::MIDNIGHT).then(|| window("early", TimeOfDay::MIDNIGHT, end));
+            early.into_iter().chain([window("late", start, TimeOfDay::MIDNIGHT)]).collect()
+        })
     }
 
     /// Whether the window is open at `now`.
@@ -141,53 +161,6 @@ impl Window {
     }
 }
 
-/// Parses `mon`, `Monday`, `mo`, or a number where 0 is Sunday.
-fn weekday(text: &str) -> Option<Weekday> {
-    if let Ok(number) = text.parse::<i8>() {
-        return Weekday::from_sunday_zero_offset(number).ok();
-    }
-    let days = [
-        ("sunday", Weekday::Sunday),
-        ("monday", Weekday::Monday),
-        ("tuesday", Weekday::Tuesday),
-        ("wednesday", Weekday::Wednesday),
-        ("thursday", Weekday::Thursday),
-        ("friday", Weekday::Friday),
-        ("saturday", Weekday::Saturday),
-    ];
-    let text = text.to_ascii_lowercase();
-    let known = |name: &str| text == name || name.get(..2) == Some(&text) || name.get(..3) == Some(&text);
-    days.into_iter().find(|(name, _)| known(name)).map(|(_, day)| day)
-}
-
-/// Parses Go's layouts `15:04`, `15:04:05`, `03:04pm`, `15` and `03pm`. Every field needs two digits, except a 24-hour
-/// hour.
-fn time(text: &str) -> Option<Time> {
-    let (clock, noon) = match (text.strip_suffix("am"), text.strip_suffix("pm")) {
-        (Some(clock), _) => (clock, Some(false)),
-        (_, Some(clock)) => (clock, Some(true)),
-        _ => (text, None),
-    };
-    let mut parts = clock.split(':');
-    let hour = parts.next()?;
-    let hour_fits = if noon.is_some() { hour.len() == 2 } else { (1..=2).contains(&hour.len()) };
-    let rest: Vec<&str> = parts.collect();
-    let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-    let two = rest.iter().all(|part| part.len() == 2 && digits(part));
-    if !hour_fits || !digits(hour) || !two || rest.len() > if noon.is_some() { 1 } else { 2 } {
-        return None;
-    }
-    let hour: i8 = hour.parse().ok()?;
-    let hour = match noon {
-        None => hour,
-        Some(_) if !(1..=12).contains(&hour) => return None,
-        Some(false) => hour % 12,
-        Some(true) => hour % 12 + 12,
-    };
-    let part = |index: usize| rest.get(index).map_or(Some(0), |part| part.parse::<i8>().ok());
-    Time::new(hour, part(0)?, part(1)?, 0).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -224,7 +197,7 @@ mod tests {
             ("the zone's day", &["--reboot-days=sat", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", true),
             ("not the UTC day", &["--reboot-days=fri", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", false),
             ("no day is never", &["--reboot-days="], "2026-11-27T12:00:00Z", false),
-            ("half a day", &["--start-time=03:00pm", "--end-time=11pm"], "2026-11-27T16:00:00Z", true),
+            ("half a day", &["--start-time=3pm", "--end-time=11:00pm"], "2026-11-27T16:00:00Z", true),
         ];
         for (row, args, now, expected) in rows {
             assert_eq!(window(args).expect(row).is_open(at(now)), expected, "{row}");
@@ -296,7 +269,7 @@ mod tests {
             ("--reboot-days=7", "--reboot-days has invalid value `7`"),
             ("--start-time=25:00", "--start-time has invalid value `25:00`: expected a time such as 22:00"),
             ("--start-time=10:5", "--start-time has invalid value `10:5`"),
-            ("--end-time=3pm", "--end-time has invalid value `3pm`"),
+            ("--end-time=3:30pm", "--end-time has invalid value `3:30pm`"),
             ("--end-time=", "--end-time has invalid value ``"),
             ("--end-time=13:00pm", "--end-time has invalid value `13:00pm`"),
             ("--time-zone=Local", "--time-zone has invalid value `Local`"),

@@ -17,7 +17,14 @@ fn the_shipped_file_has_every_key_at_its_default() {
     let text = include_str!("../../../../config/maint.toml");
     assert_eq!(Settings::parse(text, "config/maint.toml"), Ok(Settings::default()));
     let shipped: toml::Table = text.parse().expect("TOML");
-    let defaults = toml::Table::try_from(Settings::default()).expect("settings are TOML");
+    let mut defaults = toml::Table::try_from(Settings::default()).expect("settings are TOML");
+    // A list of tables is shown as a commented example.
+    for path in text.lines().filter_map(|line| line.strip_prefix("# [[")?.split("]]").next()) {
+        match path.split_once('.') {
+            None => defaults.remove(path),
+            Some((table, key)) => defaults.get_mut(table).and_then(|table| table.as_table_mut()?.remove(key)),
+        };
+    }
     assert_eq!(shipped, defaults, "config/maint.toml lacks or adds a key");
     let shown = Settings::default().to_toml().expect("TOML");
     assert_eq!(Settings::parse(&shown, "shown"), Ok(Settings::default()));
@@ -152,4 +159,69 @@ error: unknown key `max_unavailble`
   = help: did you mean `max_unavailable`?";
     assert_eq!(errors.render(false), expected);
     assert!(errors.render(true).contains('\u{1b}'));
+}
+
+#[test]
+fn every_commented_block_of_the_shipped_file_can_be_uncommented() {
+    let lines: Vec<&str> = include_str!("../../../../config/maint.toml").lines().collect();
+    let is_key = |key: &str| key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-.".contains(c));
+    let is_code = |line: &str| {
+        let Some(line) = line.strip_prefix("# ") else { return false };
+        let code = line.split(" #").next().unwrap_or_default().trim_end();
+        (code.starts_with('[') && code.ends_with(']')) || code.split_once(" = ").is_some_and(|(key, _)| is_key(key))
+    };
+    let mut blocks: Vec<Range<usize>> = Vec::new();
+    for (index, line) in lines.iter().enumerate().filter(|(_, line)| is_code(line)) {
+        match blocks.last_mut() {
+            Some(block) if block.end == index && !line.starts_with("# [[") => block.end += 1,
+            _ => blocks.push(index..index + 1),
+        }
+    }
+    assert!(blocks.len() >= 12, "{blocks:?}");
+    for chosen in blocks.chunks(1).chain([blocks.as_slice()]) {
+        let is_chosen = |index: usize| chosen.iter().any(|block| block.contains(&index));
+        let text = lines.iter().enumerate().map(|(index, line)| if is_chosen(index) { &line[2..] } else { *line });
+        let settings = Settings::parse(&text.collect::<Vec<_>>().join("\n"), "f");
+        assert_ne!(settings.unwrap_or_else(|errors| panic!("{errors}")), Settings::default(), "{chosen:?}");
+    }
+}
+
+#[test]
+fn accepts_any_letter_case_and_single_brackets() {
+    let window = "name = 'a'\ndays = ['mon']\nstart = '02:00'\nduration = '3h'\nzone = 'UTC'";
+    let rows = [
+        ("mode = 'Auto'".to_owned(), "mode = 'auto'".to_owned()),
+        ("MODE = 'AUTO'".to_owned(), "mode = 'auto'".to_owned()),
+        ("[Gates]\nAlerts = 'Off'".to_owned(), "gates.alerts = 'off'".to_owned()),
+        ("longhorn.single_replica = 'Block'".to_owned(), "longhorn.single_replica = 'block'".to_owned()),
+        ("gitops.moments = ['Start', 'SETTLE']".to_owned(), "gitops.moments = ['start', 'settle']".to_owned()),
+        (format!("[windows]\n{window}"), format!("[[windows]]\n{window}")),
+        (
+            "[notify.slack]\nname = 'a'\nurl_env = 'URL'".to_owned(),
+            "[[notify.slack]]\nname = 'a'\nurl_env = 'URL'".to_owned(),
+        ),
+    ];
+    for (written, canonical) in rows {
+        assert_eq!(Settings::parse(&written, "f"), Ok(Settings::parse(&canonical, "f").expect("valid")), "{written}");
+    }
+    assert_eq!(lines("mode = 'auto'\nMode = 'observe'"), ["maint.toml:2:1: unknown key `Mode`"]);
+    assert!(lines(&format!("[windows]\n{}", window.replace("3h", "8d")))[0].starts_with("maint.toml:5:12: "));
+}
+
+#[test]
+fn explains_offsets_and_duplicate_keys() {
+    let help = |text: &str| Settings::parse(text, "f").expect_err("wrong").errors[0].help.clone().expect("help");
+    let offset = help("[[windows]]\nname = 'a'\ndays = ['mon']\nstart = '2am'\nend = '5am'\nzone = 'UTC+1'");
+    assert!(offset.starts_with("an offset does not follow daylight saving time; use the IANA name"), "{offset}");
+    assert!(help("[notify]\nslack = []\n[[notify.slack]]\nname = 'a'").contains("`key = []`"));
+}
+
+#[test]
+fn stops_after_twenty_errors() {
+    for (line, count, truncated) in [(" = 1", 20, false), (" = 1", 2_000, true), (" =", 2_000, true)] {
+        let text: Vec<String> = (0..count).map(|number| format!("k{number}{line}")).collect();
+        let errors = Settings::parse(&text.join("\n"), "f").expect_err("wrong");
+        assert_eq!((errors.errors.len(), errors.truncated), (MAX_ERRORS, truncated));
+        assert_eq!(errors.render(false).ends_with("stopped after 20 errors; the file has more"), truncated);
+    }
 }

@@ -33,7 +33,7 @@ pub(super) fn ends(s: &Settings) -> Violations {
     check_windows(s, "end", |_, window| match (&window.duration, &window.end) {
         (None, None) => Some("is missing: set `end` or `duration`".to_owned()),
         (Some(_), Some(_)) => Some("conflicts with `duration`: set only one of them".to_owned()),
-        (None, Some(end)) if *end == window.start => {
+        (None, Some(end)) if *end == window.start && !window.is_full_day() => {
             Some(format!("is {end}, the same as `start`: use `duration = \"24h\"` for a full day"))
         }
         _ => None,

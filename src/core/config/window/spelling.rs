@@ -1,0 +1,190 @@
+//! The spellings of days and times. kured's flags accept exactly those of its `pkg/timewindow`. A window accepts them
+//! too, and also ranges of days and any letter case.
+
+use jiff::civil::{self, Time};
+use serde::{Deserialize, Deserializer, de};
+use toml::Value;
+
+use super::{TimeOfDay, Weekday};
+use crate::api::UnknownName;
+
+const DAY_NAMES: [&str; 7] = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
+
+/// Parses `mo`, `mon` or `monday` in any letter case, or a number where 0 is Sunday.
+pub(crate) fn kured_weekday(text: &str) -> Option<civil::Weekday> {
+    let text = text.to_ascii_lowercase();
+    let is_name = |name: &&str| text == *name || (matches!(text.len(), 2 | 3) && name.starts_with(&text));
+    let number = text.parse().ok().or_else(|| i8::try_from(DAY_NAMES.iter().position(is_name)?).ok())?;
+    civil::Weekday::from_sunday_zero_offset(number).ok()
+}
+
+/// Parses Go's layouts `15`, `15:04`, `15:04:05`, `3pm` and `03:04pm`.
+pub(crate) fn kured_time(text: &str) -> Option<Time> {
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let number = |part: &str, least: usize| {
+        part.parse::<i8>().ok().filter(|_| is_digits(part) && (least..=2).contains(&part.len()))
+    };
+    let half_day = text.strip_suffix("am").map(|clock| (clock, 0)).or(text.strip_suffix("pm").map(|clock| (clock, 12)));
+    let on_clock = |hour: i8, offset: i8| (hour <= 12).then_some(hour % 12 + offset);
+    let parts: Vec<&str> = half_day.map_or(text, |(clock, _)| clock).split(':').collect();
+    let (hour, minute, second) = match (parts.as_slice(), half_day) {
+        ([hour], Some((_, offset))) => (on_clock(number(hour, 1)?, offset)?, 0, 0),
+        ([hour, minute], Some((_, offset))) => (on_clock(number(hour, 2)?, offset)?, number(minute, 2)?, 0),
+        ([hour], None) => (number(hour, 1)?, 0, 0),
+        ([hour, minute], None) => (number(hour, 1)?, number(minute, 2)?, 0),
+        ([hour, minute, second], None) => {
+            // Go accepts a fraction after the seconds, which kured then ignores.
+            let whole = second.split_once(['.', ',']).filter(|(_, fraction)| is_digits(fraction));
+            (number(hour, 1)?, number(minute, 2)?, number(whole.map_or(*second, |(whole, _)| whole), 2)?)
+        }
+        _ => return None,
+    };
+    Time::new(hour, minute, second, 0).ok()
+}
+
+/// Parses one of kured's spellings, or one like `2:30 AM`.
+pub(super) fn time(text: &str) -> Result<Time, String> {
+    let plain = text.trim().to_ascii_lowercase().replace(" am", "am").replace(" pm", "pm");
+    let padded = || kured_time(&format!("0{plain}")).filter(|_| plain.starts_with(|c: char| c.is_ascii_digit()));
+    kured_time(&plain)
+        .or_else(padded)
+        .ok_or_else(|| format!("`{text}` is not a valid time of day, expected HH:MM from 00:00 to 23:59"))
+}
+
+/// Reads a string, or a number or TOML time that was written without quotes.
+pub(super) fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    text_of(Value::deserialize(deserializer)?).map_err(de::Error::custom)
+}
+
+fn text_of(value: Value) -> Result<String, String> {
+    match value {
+        Value::String(text) => Ok(text),
+        Value::Integer(number) => Ok(number.to_string()),
+        Value::Datetime(time) => Ok(time.to_string()),
+        other => Err(format!("invalid type: {}, expected a string", other.type_str())),
+    }
+}
+
+/// Reads the end of a window, which may also be `24:00`.
+pub(super) fn end<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<TimeOfDay>, D::Error> {
+    let Some(value) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
+    let end = text_of(value).and_then(|text| match text.trim() {
+        "24:00" | "24:00:00" => Ok(Time::midnight()),
+        _ => time(&text),
+    });
+    end.map(|end| Some(TimeOfDay::ending_with(end))).map_err(de::Error::custom)
+}
+
+/// Reads a list of days and ranges of days, or one string with commas.
+pub(super) fn days<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Weekday>, D::Error> {
+    let entries = match Value::deserialize(deserializer)? {
+        Value::Array(entries) => entries,
+        one => vec![one],
+    };
+    let mut days = Vec::new();
+    for entry in entries {
+        let text = text_of(entry).map_err(de::Error::custom)?;
+        for part in text.split(',').filter(|part| !part.trim().is_empty()) {
+            for day in range(part).map_err(de::Error::custom)? {
+                if !days.contains(&day) {
+                    days.push(day);
+                }
+            }
+        }
+    }
+    Ok(days)
+}
+
+/// Parses a day, or a range such as `mon-fri` or `fri-mon`.
+fn range(text: &str) -> Result<impl Iterator<Item = Weekday> + use<>, UnknownName> {
+    let day = |name: &str| {
+        let known = || Weekday::ALL.iter().map(ToString::to_string).collect();
+        kured_weekday(name.trim()).ok_or_else(|| UnknownName::new("weekday", name.trim(), known()))
+    };
+    let (first, last) = text.split_once(['-', '–']).or_else(|| text.split_once("..")).unwrap_or((text, text));
+    let (first, last) = (day(first)?, day(last)?);
+    Ok((0..=last.since(first)).map(move |later| first.wrapping_add(later).into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Settings;
+
+    #[test]
+    fn parses_the_times_that_kured_parses() {
+        let rows = [
+            ("2", Some("02:00:00")),
+            ("2:30", Some("02:30:00")),
+            ("23:59:59", Some("23:59:59")),
+            ("23:59:59.5", Some("23:59:59")),
+            ("3pm", Some("15:00:00")),
+            ("03pm", Some("15:00:00")),
+            ("03:04pm", Some("15:04:00")),
+            ("12am", Some("00:00:00")),
+            ("0am", Some("00:00:00")),
+            ("12pm", Some("12:00:00")),
+            ("3:04pm", None),
+            ("3PM", None),
+            ("13pm", None),
+            ("2:3", None),
+            ("+2", None),
+            ("24:00", None),
+            ("", None),
+        ];
+        for (text, expected) in rows {
+            assert_eq!(kured_time(text).map(|time| time.to_string()).as_deref(), expected, "{text}");
+        }
+    }
+
+    /// Parses a window in which `line` replaces the line with the same key, and prints `days start end`.
+    fn window(line: &str) -> Result<String, String> {
+        let others = ["days = ['mon']", "start = '00:00'", "end = '05:00'", "name = 'w'", "zone = 'UTC'"];
+        let others: Vec<&str> = others.into_iter().filter(|other| other[..3] != line[..3]).collect();
+        let settings = Settings::parse(&format!("[[windows]]\n{line}\n{}", others.join("\n")), "f");
+        let settings = settings.map_err(|errors| errors.errors[0].message.clone())?;
+        let json = serde_json::to_string(&settings).expect("JSON");
+        assert_eq!(serde_json::from_str::<Settings>(&json).expect("settings"), settings);
+        assert_eq!(Settings::parse(&settings.to_toml().expect("TOML"), "f").as_ref(), Ok(&settings));
+        let window = &settings.windows[0];
+        let days: Vec<&str> = window.days.iter().map(|day| day.as_str()).collect();
+        Ok(format!("{} {} {}", days.join(","), window.start, window.end.expect("an end")))
+    }
+
+    #[test]
+    fn a_window_accepts_common_spellings() {
+        let rows = [
+            ("days = ['Monday', 'TUE', 'we']", "mon,tue,wed 00:00 05:00"),
+            ("days = [0, '6']", "sun,sat 00:00 05:00"),
+            ("days = ['mon-fri', 'tue']", "mon,tue,wed,thu,fri 00:00 05:00"),
+            ("days = ['Fri - Mon']", "fri,sat,sun,mon 00:00 05:00"),
+            ("days = 'sa, su'", "sat,sun 00:00 05:00"),
+            ("start = '2am'", "mon 02:00 05:00"),
+            ("start = '11:30 PM'", "mon 23:30 05:00"),
+            ("start = '2:30am'", "mon 02:30 05:00"),
+            ("start = 02:00:00", "mon 02:00 05:00"),
+            ("start = 2", "mon 02:00 05:00"),
+            ("start = '23:59:59'", "mon 23:59 05:00"),
+            ("end = '04:29:59'", "mon 00:00 04:30"),
+            ("end = '23:59:59'", "mon 00:00 00:00"),
+            ("end = '24:00'", "mon 00:00 00:00"),
+        ];
+        for (line, expected) in rows {
+            assert_eq!(window(line).as_deref(), Ok(expected), "{line}");
+        }
+        let rows = [
+            ("days = ['mon-fry']", "unknown weekday `fry`"),
+            ("days = [7]", "unknown weekday `7`"),
+            ("days = ['t']", "unknown weekday `t`"),
+            ("days = ['mon-']", "unknown weekday ``"),
+            ("start = '24:00'", "`24:00` is not a valid time of day"),
+            ("start = ''", "`` is not a valid time of day"),
+            ("start = 230", "`230` is not a valid time of day"),
+            ("start = 2.30", "invalid type: float"),
+            ("start = 2026-01-01T02:00:00", "`2026-01-01T02:00:00` is not a valid time of day"),
+        ];
+        for (line, expected) in rows {
+            assert!(window(line).is_err_and(|got| got.starts_with(expected)), "{line}: {:?}", window(line));
+        }
+    }
+}
