@@ -204,6 +204,11 @@ enum Command {
     Crds,
     /// Explain a reason, outcome, phase or gate, or list them all
     Explain(explain::Explain),
+    /// Suggest a configuration for a cluster, and list what would block its reboots (read-only)
+    Init(commands::init::Init),
+    /// Save what the gates read, without secrets, for --from (read-only)
+    #[command(after_help = commands::snapshot::HELP)]
+    Snapshot,
     /// Validate or show the configuration
     #[command(subcommand)]
     Config(config::Config),
@@ -276,6 +281,8 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Release(release) => release.run(&cli.common).await,
         Command::Crds => crds::run(&cli.common),
         Command::Explain(explain) => explain.run(&cli.common).await,
+        Command::Init(init) => Box::pin(init.run(&cli.common)).await,
+        Command::Snapshot => Box::pin(commands::snapshot::run(&cli.common)).await,
         Command::Config(config) => config.run(&cli.common).await,
         Command::Notify(notify) => Box::pin(notify.run(&cli.common)).await,
         Command::Demo(demo) => demo.run(&cli.common).await,

@@ -14,21 +14,22 @@ use maint_engine::observe::custom::queries;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
-use super::live::Live;
-use super::{Common, Failure, time};
+use super::live::{Live, context_of};
+use super::{Common, Failure, terminal, time};
 use crate::cli::output::{Clock, Origin};
 
 /// Selects a live cluster or a dump.
 #[derive(Debug, Args)]
 pub struct Input {
-    /// Read a dump instead of the cluster: a file or directory with the output of `kubectl get KIND -A -o yaml|json`
+    /// Read a dump instead of the cluster: a file or directory with the output of `maint snapshot` or of
+    /// `kubectl get KIND -A -o yaml|json`, or - for stdin
     #[arg(long, value_name = "PATH")]
     from: Option<PathBuf>,
-    /// Time of the dump, such as 2026-01-31T23:59:59Z [default: its newest Lease renewal]
+    /// Time of the dump, such as 2026-01-31T23:59:59Z [default: a snapshot's time, or the newest Lease renewal]
     #[arg(long, value_name = "TIME", requires = "from", value_parser = time::parse_timestamp)]
     now: Option<Timestamp>,
     /// Treat the dump as complete: an empty List means no objects (kubectl also writes one when access is forbidden),
-    /// and single objects are all objects of their kind
+    /// single objects are all objects of their kind, and a List of several kinds omits only kinds without objects
     #[arg(long, requires = "from")]
     complete: bool,
     /// The dump and the installation in it, once they were read.
@@ -78,22 +79,34 @@ impl Input {
         if let Some(loaded) = self.loaded.get() {
             return Ok(loaded);
         }
-        let read = |settings: Option<&Settings>| {
-            let custom: Vec<_> = settings.into_iter().flat_map(|settings| &settings.custom).collect();
-            Dump::read(path, self.complete, Limits::default(), &custom)
-        };
-        let choice = common.choice()?;
-        let mut dump = read(choice.file.as_ref().map(|(_, settings)| settings))?;
-        let now = self.now.or(dump.newest_lease()).unwrap_or_default();
+        let mut choice = common.choice()?;
+        let dump = Dump::read(path, self.complete, Limits::default())?;
+        for note in &dump.notes {
+            terminal::stderr(&format!("note: {}\n", maint_core::text::sanitize(note)))?;
+        }
+        if choice.named_namespace().is_none() {
+            choice.namespace = dump.snapshot().map(|snapshot| snapshot.namespace.clone());
+        }
+        let now = self.clock(&dump).map(|(now, _)| now).unwrap_or_default();
         let installation = Installation::find(&dump.traces(now), &choice, now)
             .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
-        // The kinds that the leader's expressions read were not known during the first pass.
-        if installation.is_published() && installation.settings.custom.iter().any(|gate| gate.cel.is_some()) {
-            drop(dump);
-            dump = read(Some(&installation.settings))?;
-        }
         common.announce(&installation)?;
         Ok(self.loaded.get_or_init(|| Box::new((dump, installation))))
+    }
+
+    /// The time of a dump, and where it comes from.
+    fn clock(&self, dump: &Dump) -> Option<(Timestamp, Clock)> {
+        let taken = dump.snapshot().map(|snapshot| (snapshot.taken_at, Clock::Snapshot));
+        let renewed = dump.newest_lease().map(|renewed| (renewed, Clock::NewestLease));
+        self.now.map(|now| (now, Clock::Given)).or(taken).or(renewed)
+    }
+
+    /// The kubeconfig context of the cluster or the snapshot that was gathered.
+    pub fn context(&self, origin: &Origin) -> Option<String> {
+        match self.loaded.get() {
+            Some(loaded) => loaded.0.snapshot()?.context.clone(),
+            None => context_of(&origin.name),
+        }
     }
 
     /// Reads the sources from the cluster or the dump. With a live cluster and a `node`, reads only that node's pods,
@@ -115,17 +128,15 @@ impl Input {
         };
         let custom = maint_core::facts::custom::gates_for(settings, &sources);
         let (dump, installation) = self.load(path, common)?;
-        let (now, clock) = match (self.now, dump.newest_lease()) {
-            (Some(now), _) => (now, Clock::Given),
-            (None, Some(renewed)) => (renewed, Clock::NewestLease),
-            (None, None) => anyhow::bail!(
+        let Some((now, clock)) = self.clock(dump) else {
+            anyhow::bail!(
                 "{}: cannot determine the time of the dump, because it has no Lease\n  help: add the output of \
                  `kubectl get leases -A -o yaml`, or set the time with --now 2026-01-31T23:59:59Z",
                 path.display()
-            ),
+            );
         };
         let origin = Origin { kind: "dump", name: path.display().to_string(), clock };
-        let mut facts = dump.facts(settings, now);
+        let mut facts = dump.facts(settings, node, now);
         facts.custom = dump.evaluate_custom_gates(queries(&custom, node, &facts.nodes), settings, now).await;
         if let Some(results) = installation.query_results() {
             results.apply(&mut facts, settings, now);

@@ -2,6 +2,7 @@
 
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
+use maint_core::snapshot::{ListPlan, SavedList};
 use maint_engine::client::ClientError;
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::{Observe, Wanted};
@@ -29,6 +30,11 @@ impl Live {
         observe_when_ready(&self.observer, &self.clock, expected).await
     }
 
+    /// Reads one list of a snapshot.
+    pub async fn save(&self, plan: ListPlan) -> SavedList {
+        Box::pin(self.observer.save(plan)).await
+    }
+
     /// The current time.
     pub fn now(&self) -> maint_core::jiff::Timestamp {
         self.clock.now()
@@ -43,6 +49,11 @@ impl Live {
     pub fn source(&self) -> String {
         self.observer.source()
     }
+}
+
+/// The name of the context in the text of [`Live::source`], if it has one.
+pub fn context_of(source: &str) -> Option<String> {
+    Some(source.strip_prefix("context ")?.rsplit_once(" (")?.0.to_owned())
 }
 
 /// Reads the wanted sources. If the `pod-log` probe is not ready yet, prints a notice, waits and reads again.

@@ -1,4 +1,5 @@
-//! Detects a dump whose pod list contradicts the controllers and budgets in it, such as one saved without `-A`.
+//! Selects the pods of a dump as live lists would, and detects a pod list that contradicts the controllers and budgets
+//! in the dump, such as one saved without `-A`.
 //!
 //! The lists of a dump are read seconds apart, so their counts may differ. Every listed pod therefore counts, whatever
 //! its state, against only the pods that a status calls ready. A single small difference is not a contradiction.
@@ -7,14 +8,48 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::config::Settings;
+use crate::api::SourceId;
+use crate::config::{PodSelection, Settings};
 use crate::facts::{
     Facts, FailureKind, Item, ListVisitor, Listed, LiveRead, Metadata, Observation, Pod, Source, SourceSpec,
 };
+use crate::gates::follow_up;
 use crate::text;
 
 /// An object younger than this many seconds may have been created after the pods were listed.
 const SKEW_SECONDS: i64 = 120;
+
+/// The sources that [`select_pods`] fills. Each would otherwise be another copy of all pods.
+pub const SELECTED_PODS: [SourceId; 3] = [SourceId::OtherPods, SourceId::DaemonPods, SourceId::DatabasePods];
+
+/// Distributes the pods of all nodes, which are in `target_pods`, to that source and to the [`SELECTED_PODS`].
+pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>) {
+    // A malformed pod may belong to any list.
+    let those = |all: &Listed<Pod>, is_selected: &dyn Fn(&Pod) -> bool| -> Listed<Pod> {
+        let keep = |item: &&Item<Pod>| if let Item::Good(pod) = item { is_selected(pod) } else { true };
+        all.map(|items| items.iter().filter(keep).cloned().collect())
+    };
+    let on_all_nodes = target.map(|node| {
+        let on_target = those(&facts.target_pods, &|pod| pod.node_name.as_deref() == Some(node));
+        std::mem::replace(&mut facts.target_pods, on_target)
+    });
+    let all = on_all_nodes.as_ref().unwrap_or(&facts.target_pods);
+    let selected = SELECTED_PODS.map(|source| {
+        let selections = follow_up::selections(source, facts, settings).into_iter();
+        let selections: Vec<(String, PodSelection)> =
+            selections.map(|(namespace, labels)| (namespace, labels.parse().unwrap_or_default())).collect();
+        if selections.is_empty() && all.known().is_some() {
+            return Observation::NotAsked;
+        }
+        those(all, &|pod| {
+            selections.iter().any(|(namespace, labels)| {
+                (namespace.is_empty() || *namespace == pod.metadata.namespace)
+                    && labels.selector().matches(&pod.metadata.labels)
+            })
+        })
+    });
+    [facts.other_pods, facts.daemon_pods, facts.database_pods] = selected;
+}
 
 /// Marks every list of pods as partial if the dump lacks pods that its other objects count.
 pub fn mark_partial_pods(facts: &mut Facts, settings: &Settings) {

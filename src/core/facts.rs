@@ -40,6 +40,7 @@ mod resources;
 mod service;
 mod source;
 mod stateful_set;
+mod trace;
 pub mod upgrade;
 mod volume_attachment;
 mod webhooks;
@@ -72,6 +73,7 @@ pub use resources::{PodRequirements, Resources};
 pub use service::Service;
 pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
+pub use trace::fields_read;
 pub use volume_attachment::VolumeAttachment;
 pub use webhooks::{FailClosedWebhook, Webhooks};
 

@@ -15,6 +15,7 @@ mod location;
 pub mod lock;
 pub mod metrics;
 pub mod query;
+mod redact;
 pub mod release;
 pub mod request;
 mod resolver;
@@ -33,6 +34,7 @@ pub use lint::{ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_fla
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };
+pub use redact::redacted;
 pub use resolver::lint_resolver;
 pub use selectors::pod_selectors;
 pub use sentinel::{SentinelError, sentinel_of};

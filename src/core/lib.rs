@@ -20,6 +20,7 @@ pub mod election;
 pub mod facts;
 pub mod gates;
 pub mod health;
+pub mod init;
 pub mod installation;
 pub mod kured;
 pub mod matrix;
@@ -35,6 +36,7 @@ pub mod report;
 #[cfg(test)]
 mod sample;
 pub mod selector;
+pub mod snapshot;
 pub mod state;
 pub mod text;
 pub mod uninstall;

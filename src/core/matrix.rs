@@ -12,7 +12,7 @@ pub(crate) mod testing;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 crate::api::names! {
     /// The request that makes an API server connect to a kubelet.
@@ -50,7 +50,7 @@ pub fn caveats(probe: Probe, servers: &[ApiServer]) -> Vec<String> {
 }
 
 /// An expected API server and its readiness.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiServer {
     /// The name of its node if known, otherwise its address.
@@ -64,7 +64,7 @@ pub struct ApiServer {
 }
 
 /// The result of an API server's `/readyz` check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "state")]
 pub enum Readiness {
     /// It responded with HTTP 200.
@@ -87,7 +87,7 @@ pub enum Readiness {
 }
 
 /// The result of one sweep over the paths from API servers to kubelets.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Matrix {
     /// Rows: API servers by name.
@@ -107,7 +107,7 @@ pub struct Matrix {
 }
 
 /// The result for one path.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cell {
     /// The API server.

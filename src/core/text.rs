@@ -42,6 +42,25 @@ pub(crate) fn excerpt(text: &str) -> String {
     tail(&words.collect::<Vec<_>>().join(" "), EXCERPT_CHARS)
 }
 
+/// Replaces text that may be a secret.
+pub const REDACTED: &str = "REDACTED";
+
+/// Replaces the credentials and the query of every URL in a text.
+pub fn redact_urls(text: &str) -> String {
+    let (mut safe, mut rest) = (String::new(), text);
+    while let Some((before, after)) = rest.split_once("://") {
+        let (url, next) = after.split_at(after.find(|c: char| c.is_whitespace() || c == '"').unwrap_or(after.len()));
+        let (user, place) = url.rsplit_once('@').map_or((None, url), |(user, place)| (Some(user), place));
+        // An `@` after a `?` is in the query or in the password, so either side may be a secret.
+        let place = if user.is_some_and(|user| user.contains('?')) { "" } else { place };
+        safe.extend([before, "://"]);
+        safe.extend(user.map(|_| [REDACTED, "@"]).into_iter().flatten());
+        safe.extend(place.split_once('?').map_or([place, "", ""], |(place, _)| [place, "?", REDACTED]));
+        rest = next;
+    }
+    safe + rest
+}
+
 /// Makes text from the cluster safe for a terminal by escaping control characters as `\u{..}`.
 pub fn sanitize(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
@@ -158,6 +177,18 @@ mod tests {
         assert_eq!((shorten(text, 40).as_str(), shorten(text, 39).as_str()), (text, "proxy error while dialing…"));
         assert_eq!(shorten("a größenwahn", 8), "a größe…");
         assert_eq!(shorten_by("größenwahn", 8, char::len_utf8), "grö…");
+    }
+
+    #[test]
+    fn urls_lose_their_credentials_and_query() {
+        let rows = [
+            ("see http://a/b and me@c?", "see http://a/b and me@c?"),
+            ("\"https://me:p/w@a/b?t=1\": s3://k@b", "\"https://REDACTED@a/b?REDACTED\": s3://REDACTED@b"),
+            ("http://a?user=me@b&t=1", "http://REDACTED@"),
+        ];
+        for (text, expected) in rows {
+            assert_eq!(redact_urls(text), expected);
+        }
     }
 
     #[test]

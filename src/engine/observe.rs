@@ -11,6 +11,7 @@ mod expected;
 pub mod installation;
 mod list;
 mod reader;
+mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

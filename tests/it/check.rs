@@ -159,13 +159,9 @@ fn invalid_dumps_fail_with_help() {
             &[("n.yaml", "apiVersion: v1\nitems:\n- a: 1\n")],
             "error: DUMP/n.yaml:1: document has items but no kind",
         ),
-        ("broken YAML", &[("n.yaml", "a: [1\n")], "error: DUMP/n.yaml:1: invalid YAML"),
-        (
-            "a table",
-            &[("n.txt", "NAME   STATUS\na      Ready\n")],
-            "error: DUMP/n.txt:1: file contains a kubectl table",
-        ),
-        ("a message", &[("n.yaml", "No resources found\n")], "error: DUMP/n.yaml:1: file contains a kubectl message"),
+        ("broken YAML", &[("n.yaml", "apiVersion: [1\n")], "error: DUMP/n.yaml:1: invalid YAML"),
+        ("a table", &[("n.txt", "NAME   STATUS\na      Ready\n")], "error: DUMP/n.txt:1: a kubectl table"),
+        ("a message", &[("n.yaml", "No resources found\n")], "error: DUMP/n.yaml:1: a kubectl message"),
         ("foreign YAML", &[("values.yaml", "replicas: 3\n")], "error: DUMP/values.yaml:1: not a Kubernetes object"),
         ("a binary", &[("core", "\u{0}\u{1}")], "error: DUMP/core: not a text file"),
         ("two moments", &[("a", node), ("b", newer)], "error: DUMP/b:1: Node a differs from the one in DUMP/a:1"),
@@ -188,10 +184,10 @@ fn invalid_dumps_fail_with_help() {
 fn rejects_an_oversized_file_without_reading_it() {
     let (folder, path) = folder(&[]);
     let file = fs::File::create(folder.path().join("big.json")).expect("made");
-    file.set_len(512 * 1024 * 1024 + 1).expect("sparse");
+    file.set_len(8 * 1024 * 1024 * 1024 + 1).expect("sparse");
     let run = maint(&["check", "--from", &path]).without(&path);
     assert_eq!(run.code, 1, "{run}");
-    assert!(run.stderr.starts_with("error: DUMP/big.json: file has 536870913 bytes, the limit is 536870912"), "{run}");
+    assert!(run.stderr.starts_with("error: DUMP/big.json: the dump is larger than the limit of 8192 MiB"), "{run}");
 }
 
 #[test]

@@ -99,7 +99,7 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
 }
 
 /// A child process that is killed on drop.
-struct Served(Child);
+pub struct Served(pub Child);
 
 impl Drop for Served {
     fn drop(&mut self) {

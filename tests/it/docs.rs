@@ -1,10 +1,9 @@
 //! Checks that the documentation matches the code. `MAINT_BLESS=1` rewrites its generated parts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 
 use maint_core::api::Reason;
-use maint_core::facts::SOURCES;
 use maint_core::gates::{COMMON_REASONS, GATES};
 use maint_sim::invariants::{INVARIANTS, When};
 
@@ -116,12 +115,7 @@ fn the_guide_shows_the_real_output() {
     let help = maint(&["--help"]).stdout;
     let codes = help.split_once("Exit codes:\n").expect("the help lists the exit codes").1;
     let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
-    let blocks = [
-        ("gates", "gates", gates),
-        ("checking", "blocked", blocked),
-        ("checking", "exit codes", codes),
-        ("checking", "dump", dump_line()),
-    ];
+    let blocks = [("gates", "gates", gates), ("checking", "blocked", blocked), ("checking", "exit codes", codes)];
     for (page, name, text) in blocks {
         let path = root().join(format!("runbooks/guide/{page}.md"));
         assert_or_bless(&path, &fill(&read_text(&path), name, &text));
@@ -140,22 +134,6 @@ fn the_architecture_page_lists_the_invariants() {
     }
     let path = root().join("runbooks/development/architecture.md");
     assert_or_bless(&path, &fill(&read_text(&path), "invariants", &table));
-}
-
-/// The shell command that saves a dump of all sources and the CRDs.
-fn dump_line() -> String {
-    let crds = ("/apis/apiextensions.k8s.io/v1".to_owned(), BTreeSet::from(["customresourcedefinitions"]));
-    let mut groups = BTreeMap::from([crds]);
-    for spec in SOURCES {
-        let base = if spec.group.is_empty() { "/api".to_owned() } else { format!("/apis/{}", spec.group) };
-        groups.entry(format!("{base}/{}", spec.version)).or_default().insert(spec.resource);
-    }
-    let path = |(base, resources): (String, BTreeSet<&str>)| match Vec::from_iter(resources).as_slice() {
-        [only] => format!("{base}/{only}"),
-        several => format!("{base}/{{{}}}", several.join(",")),
-    };
-    let paths = groups.into_iter().map(path).collect::<Vec<_>>().join(" ");
-    format!("```sh\nfor list in {paths}; do kubectl get --raw $list; done > dump.json\n```\n")
 }
 
 #[test]

@@ -3,10 +3,12 @@
 mod cluster;
 mod fixture;
 mod fuzz;
+mod init;
 mod mutations;
 mod observe;
 #[path = "../../src/core/gates/testing/mutation/paths.rs"]
 mod paths;
+mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

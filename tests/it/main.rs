@@ -22,6 +22,7 @@ mod drain_limit;
 mod explain;
 mod fixtures;
 mod health;
+mod inputs;
 mod installation;
 mod live;
 mod notify;
@@ -33,6 +34,8 @@ mod released;
 mod runbooks;
 #[cfg(target_os = "linux")]
 mod scale;
+#[cfg(target_os = "linux")]
+mod snapshot;
 mod subcommands;
 mod support;
 mod tidy;

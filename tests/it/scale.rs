@@ -1,14 +1,16 @@
 //! Runs `maint check` with its default gates on a large fake cluster, over HTTPS on loopback.
 //!
-//! The cluster has `MAINT_SCALE_NODES` nodes (default 100). Measure on an idle machine with
+//! The cluster has `MAINT_SCALE_NODES` nodes (default 100, and 12 in a dump). Measure on an idle machine with
 //! `MAINT_SCALE_NODES=5000 cargo test --release --test it scale -- --nocapture --test-threads 1`.
 
 #![expect(clippy::disallowed_methods, reason = "real time is what is measured")]
 
+mod dump;
 mod objects;
 mod server;
 
-use std::process::Stdio;
+use std::path::Path;
+use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -20,7 +22,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const MAX_POLLS: u32 = 60_000;
 
 fn nodes() -> usize {
-    std::env::var("MAINT_SCALE_NODES").map_or(100, |text| text.parse().expect("a number of nodes"))
+    nodes_or(100)
+}
+
+fn nodes_or(default: usize) -> usize {
+    std::env::var("MAINT_SCALE_NODES").map_or(default, |text| text.parse().expect("a number of nodes"))
 }
 
 /// A process's peak memory so far, in kB.
@@ -35,29 +41,35 @@ async fn measure(name: &str, storage: bool, node: Option<String>, verify: impl F
     let folder = tempfile::tempdir().expect("a folder");
     let servers = Arc::new(Servers { cluster: Cluster::new(nodes()), storage, sent: Mutex::new((0, Instant::now())) });
     let _serving = servers.start(folder.path()).await;
-    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_maint"));
-    command.args(["check", "--kubeconfig", "kubeconfig", "--config", "maint.toml"]).args(node);
-    command.env_clear().env("LANG", "C.UTF-8").current_dir(folder.path()).stdout(Stdio::piped()).kill_on_drop(true);
+    let arguments = ["check", "--kubeconfig", "kubeconfig", "--config", "maint.toml"];
+    let arguments: Vec<&str> = arguments.into_iter().chain(node.as_deref()).collect();
     let started = Instant::now();
+    let (output, peak) = run_measured(folder.path(), &arguments).await;
+    let (bytes, last) = *servers.sent.lock().expect("not poisoned");
+    let (total, after) = (started.elapsed(), last.elapsed());
+    verify(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
+    let name = format!("check.{}{name}", nodes());
+    println!("\nfigure {name}.seconds {:.2} s", total.as_secs_f64());
+    println!("figure {name}.after_answers.seconds {:.2} s", after.as_secs_f64());
+    println!("figure {name}.peak_mb {} MB", peak / 1_000_000);
+    println!("figure {name}.read_mb {} MB", bytes / 1_000_000);
+}
+
+/// Runs maint in a directory, and also returns its peak memory in bytes.
+async fn run_measured(folder: &Path, arguments: &[&str]) -> (Output, usize) {
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_maint"));
+    command.args(arguments).stderr(Stdio::piped());
+    command.env_clear().env("LANG", "C.UTF-8").current_dir(folder).stdout(Stdio::piped()).kill_on_drop(true);
     let child = command.spawn().expect("the binary runs");
     let (process, mut peak) = (child.id().expect("running"), 0);
     let mut end = std::pin::pin!(child.wait_with_output());
     for _ in 0..MAX_POLLS {
-        let Ok(output) = tokio::time::timeout(POLL_INTERVAL, &mut end).await else {
-            peak = high_water_mark(process).unwrap_or(peak);
-            continue;
-        };
-        let (output, (bytes, last)) = (output.expect("its output"), *servers.sent.lock().expect("not poisoned"));
-        let (total, after) = (started.elapsed(), last.elapsed());
-        verify(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
-        let name = format!("check.{}{name}", nodes());
-        println!("\nfigure {name}.seconds {:.2} s", total.as_secs_f64());
-        println!("figure {name}.after_answers.seconds {:.2} s", after.as_secs_f64());
-        println!("figure {name}.peak_mb {} MB", peak * 1024 / 1_000_000);
-        println!("figure {name}.read_mb {} MB", bytes / 1_000_000);
-        return;
+        match tokio::time::timeout(POLL_INTERVAL, &mut end).await {
+            Ok(output) => return (output.expect("its output"), peak * 1024),
+            Err(_) => peak = high_water_mark(process).unwrap_or(peak),
+        }
     }
-    panic!("maint check has not ended after {:?}", started.elapsed());
+    panic!("maint has not ended after {:?}", POLL_INTERVAL * MAX_POLLS);
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ impl Config {
             Self::Show => {
                 let settings = common.installation_if_reachable().await?.settings;
                 match common.output {
-                    Output::Text => terminal::stdout(&settings.to_toml()?)?,
+                    Output::Text => terminal::document(&settings.to_toml()?)?,
                     Output::Json => {
                         let api_version = names::OUTPUT_API_VERSION;
                         terminal::json(&json!({"apiVersion": api_version, "kind": "Settings", "settings": settings}))?;

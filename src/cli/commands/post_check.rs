@@ -77,7 +77,9 @@ impl PostCheck {
         if !self.input.is_live() {
             let settings = self.input.settings(common).await?;
             let gathered = self.input.gather(common, &settings, sources(&settings), None).await?;
-            let check_input = self.check_input(&gathered.facts, &settings, true, gathered.now);
+            // A snapshot has the results of the probes, like a live cluster.
+            let lacks_probes = gathered.facts.api_servers.at().is_none();
+            let check_input = self.check_input(&gathered.facts, &settings, lacks_probes, gathered.now);
             let waited = WaitSummary { settled: true, ..WaitSummary::default() };
             let report = PostCheckReport::new(
                 examine(&check_input),

@@ -1,308 +1,274 @@
-//! Parses a file into documents: concatenated JSON, or YAML separated by `---`.
+//! Finds the JSON and YAML documents in a file, between container logs, kubectl's messages and other text.
 //!
-//! YAML is read the way kubectl writes it. kubectl quotes every string that YAML 1.1 would read as another type, so an
-//! unquoted `yes` is true. Timestamps and words such as `nan` stay strings.
+//! Documents stay text until a source needs them, because a tree of values takes ten times the memory. A document that
+//! looks like Kubernetes output but cannot be parsed is an error, never foreign content.
 
+use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
 
-use serde_json::Value;
+use serde::de::IgnoredAny;
 
-use super::DumpError;
+use super::{DumpError, yaml};
 
-/// A document and its position in the file.
+/// The help for a file that has no objects.
+pub const ADD_OUTPUT: &str = "save the output of `maint snapshot` or `kubectl get KIND -A -o yaml` instead";
+/// The help for a damaged file.
+pub const SAVE_AGAIN: &str = "save the complete output again, or remove the file";
+
+/// The lines around a container's log in the output of `kubectl cluster-info dump`.
+const LOG_START: &str = "==== START logs for ";
+const LOG_END: &str = "==== END logs for ";
+/// The beginnings of kubectl's messages.
+const MESSAGES: [&str; 7] = [
+    "Error from server",
+    "error:",
+    "Error:",
+    "Warning:",
+    "No resources found",
+    "The connection to the server",
+    "Unable to",
+];
+
+/// A valid JSON value inside a shared text.
 #[derive(Debug, Clone)]
-pub struct Document {
-    /// The 1-based line on which it starts.
-    pub line: usize,
-    /// The parsed content.
-    pub value: Value,
+pub struct Json {
+    text: Arc<String>,
+    range: Range<usize>,
 }
 
-const ADD_OUTPUT: &str = "save the output of `kubectl get KIND -A -o yaml` (or `-o json`) instead, or remove the file";
-const SAVE_AGAIN: &str = "save the complete kubectl output again";
-
-/// Parses a file's documents. An empty, truncated or unrelated file is an error, because its missing content is
-/// unknown.
-pub fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Document>, DumpError> {
-    let text = text_of(path, bytes)?;
-    let start = text.trim_start();
-    let documents = match start.chars().next() {
-        None => {
-            return Err(DumpError::new(
-                path,
-                None,
-                "file is empty",
-                format!("kubectl failed or was interrupted; {SAVE_AGAIN}"),
-            ));
-        }
-        Some('{') => json(path, text)?,
-        _ => {
-            reject_human_output(path, text)?;
-            yaml(path, text)?
-        }
-    };
-    if documents.is_empty() {
-        return Err(DumpError::new(path, None, "file contains no document", ADD_OUTPUT));
+impl Json {
+    /// The text of the value.
+    pub fn as_str(&self) -> &str {
+        self.text.get(self.range.clone()).unwrap_or_default()
     }
-    Ok(documents)
-}
 
-fn text_of<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, DumpError> {
-    let invalid = |problem: &str, help: &str| Err(DumpError::new(path, None, problem, help));
-    match bytes {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            return invalid(
-                "file is encoded as UTF-16",
-                "PowerShell's `>` writes UTF-16; use `| Out-File -Encoding utf8 FILE`",
-            );
-        }
-        [0x1f, 0x8b, ..] => return invalid("file is compressed with gzip", "decompress it first"),
-        _ => {}
-    }
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-    match std::str::from_utf8(bytes) {
-        Ok(text) if !text.contains('\0') => Ok(text),
-        _ => invalid("not a text file", ADD_OUTPUT),
+    /// The value for a slice of [`Json::as_str`].
+    pub fn part(&self, slice: &str) -> Self {
+        let start = slice.as_ptr().addr().saturating_sub(self.text.as_ptr().addr());
+        Self { text: Arc::clone(&self.text), range: start..start + slice.len() }
     }
 }
 
-/// Rejects kubectl's tables and error messages.
-fn reject_human_output(path: &Path, text: &str) -> Result<(), DumpError> {
-    let Some((index, first)) = text.lines().enumerate().find(|(_, line)| !line.trim().is_empty()) else {
-        return Ok(());
-    };
-    let mut columns = first.split_whitespace();
-    let table = matches!(columns.next(), Some("NAME" | "NAMESPACE" | "LAST"))
-        && first.chars().all(|c| !c.is_lowercase() && c != ':');
-    let message =
-        ["Error from server", "error:", "Error:", "No resources found", "The connection to the server", "Unable to"]
-            .iter()
-            .find(|start| first.starts_with(**start));
-    let line = Some(index + 1);
-    match (table, message) {
-        (true, _) => Err(DumpError::new(path, line, "file contains a kubectl table", "add `-o yaml` or `-o json`")),
-        (_, Some(_)) => {
-            let problem = format!("file contains a kubectl message: {}", first.trim());
-            Err(DumpError::new(path, line, problem, format!("fix that problem, then {SAVE_AGAIN}")))
-        }
-        _ => Ok(()),
-    }
+/// A part of a file.
+#[derive(Debug)]
+pub enum Part<'a> {
+    /// A complete JSON document.
+    Json(Json),
+    /// A YAML document, converted to JSON. It can be valid and still truncated.
+    Yaml(Json),
+    /// One line of kubectl's stderr.
+    Message(&'a str),
+    /// The header of a kubectl table.
+    Table,
+    /// The log of a container.
+    Log,
+    /// Anything else.
+    Foreign,
 }
 
-fn json(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
-    let mut stream = serde_json::Deserializer::from_str(text).into_iter::<Value>();
-    let mut documents = Vec::new();
-    let (mut counted_to, mut line) = (0, 1);
-    loop {
-        // The next document begins after the white space that follows the last one.
-        let rest = &text[stream.byte_offset()..];
-        let begin = stream.byte_offset() + (rest.len() - rest.trim_start().len());
-        line += text[counted_to..begin].matches('\n').count();
-        counted_to = begin;
-        match stream.next() {
-            None => return Ok(documents),
-            Some(Ok(value)) => documents.push(Document { line, value }),
-            Some(Err(error)) if error.is_eof() => {
-                let problem = format!("unexpected end of the JSON document that starts on line {line}");
-                return Err(DumpError::new(
-                    path,
-                    Some(error.line()),
-                    problem,
-                    format!("the file is truncated; {SAVE_AGAIN}"),
-                ));
+/// Passes each part of a file to `found`, with the 1-based line on which it starts.
+pub fn scan(
+    path: &Path,
+    text: String,
+    mut found: impl FnMut(usize, Part<'_>) -> Result<(), DumpError>,
+) -> Result<(), DumpError> {
+    let file = Json { range: 0..text.len(), text: Arc::new(text) };
+    let (mut rest, mut line) = (file.as_str(), 1);
+    let (mut has_document, mut is_in_yaml) = (false, false);
+    while !rest.is_empty() {
+        // Concatenated files can each start with a byte order mark.
+        rest = rest.trim_start_matches('\u{feff}');
+        let damaged =
+            |within: usize, problem: String| DumpError::new(path, Some(line + within - 1), problem, SAVE_AGAIN);
+        let (length, part) = if starts_json(rest) {
+            let mut stream = serde_json::Deserializer::from_str(rest).into_iter::<IgnoredAny>();
+            match stream.next() {
+                Some(Err(error)) => {
+                    let length = lines(rest).take(error.line().max(1)).map(str::len).sum();
+                    if !mentions_objects(&rest[..length]) && !(error.is_eof() && has_document) {
+                        (length, Some(Part::Foreign))
+                    } else if error.is_eof() {
+                        let problem = format!("unexpected end of the JSON document that starts on line {line}");
+                        return Err(damaged(error.line(), problem));
+                    } else {
+                        let problem = error.to_string();
+                        let problem = problem.split(" at line ").next().unwrap_or_default();
+                        return Err(damaged(error.line(), format!("invalid JSON: {problem}")));
+                    }
+                }
+                _ => (stream.byte_offset(), Some(Part::Json(file.part(rest[..stream.byte_offset()].trim_start())))),
             }
-            Some(Err(error)) => {
-                let problem = format!("invalid JSON: {error}");
-                return Err(DumpError::new(path, Some(error.line()), problem, SAVE_AGAIN));
+        } else {
+            let first = lines(rest).next().unwrap_or_default();
+            match classify(first) {
+                Line::Filler => (first.len(), None),
+                Line::Separator => {
+                    is_in_yaml = false;
+                    (first.len() - first[3..].trim_start_matches([' ', '\t']).len(), None)
+                }
+                Line::LogStart => {
+                    // A log need not end with a newline.
+                    let end =
+                        rest.find(LOG_END).ok_or_else(|| damaged(1, "a container's log has no end".to_owned()))?;
+                    (end + lines(&rest[end..]).next().map_or(0, str::len), Some(Part::Log))
+                }
+                Line::Message => (first.len(), Some(Part::Message(first.trim()))),
+                Line::Table => (first.len(), Some(Part::Table)),
+                Line::Text if mentions_json_key(first) => {
+                    return Err(damaged(1, "this line has a part of a JSON document".to_owned()));
+                }
+                Line::Text => (first.len(), Some(Part::Foreign)),
+                Line::Yaml => {
+                    let piece = yaml_piece(rest);
+                    if is_in_yaml && !lines(piece).any(|line| line.starts_with("apiVersion:")) {
+                        return Err(damaged(1, "other text interrupts the YAML document before this line".to_owned()));
+                    }
+                    let json = mentions_objects(piece).then(|| yaml::to_json(piece)).transpose();
+                    let json = json.map_err(|(within, problem)| damaged(within, format!("invalid YAML: {problem}")))?;
+                    is_in_yaml = json.is_some();
+                    let part = json.map(|text| Part::Yaml(Json { range: 0..text.len(), text: Arc::new(text) }));
+                    (piece.len(), Some(part.unwrap_or(Part::Foreign)))
+                }
             }
+        };
+        if let Some(part) = part {
+            has_document |= matches!(part, Part::Json(_) | Part::Yaml(_));
+            found(line, part)?;
         }
+        let (read, next) = rest.split_at(length);
+        line += read.matches('\n').count();
+        rest = next;
     }
+    Ok(())
 }
 
-fn yaml(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
-    let mut documents = Vec::new();
-    for (first_line, piece) in split_documents(text) {
-        let value: Value = serde_saphyr::from_str_with_options(piece, yaml_options()).map_err(|error| {
-            let within = error.location().map_or(1, |location| usize::try_from(location.line()).unwrap_or(1).max(1));
-            let text = error.without_snippet().to_string();
-            let problem = format!("invalid YAML: {}", text.lines().next().unwrap_or_default());
-            let help = format!("the file may be truncated or edited; {SAVE_AGAIN}");
-            DumpError::new(path, Some(first_line + within - 1), problem, help)
-        })?;
-        if !value.is_null() {
-            let skipped = piece.lines().take_while(|line| is_filler(line)).count();
-            documents.push(Document { line: first_line + skipped, value });
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split_inclusive('\n')
+}
+
+/// Whether a JSON object or a list of objects starts on this line. The keys of YAML's flow style have no quotes.
+fn starts_json(text: &str) -> bool {
+    let text = text.trim_start_matches([' ', '\t']);
+    let object = text.strip_prefix('[').map_or(text, str::trim_start).strip_prefix('{');
+    object.is_some_and(|inside| matches!(inside.trim_start().chars().next(), None | Some('"' | '}')))
+}
+
+fn mentions_json_key(text: &str) -> bool {
+    ["\"apiVersion\"", "\"kind\"", "\"items\""].iter().any(|key| text.contains(key))
+}
+
+fn mentions_objects(text: &str) -> bool {
+    text.contains("apiVersion") || text.contains("items:") || mentions_json_key(text)
+}
+
+/// What a line outside of JSON is.
+#[derive(PartialEq, Eq)]
+enum Line {
+    /// Empty, or a comment.
+    Filler,
+    /// `---` or `...`. At column 0 these end a document, even inside a block scalar.
+    Separator,
+    LogStart,
+    Message,
+    Table,
+    Yaml,
+    Text,
+}
+
+fn classify(line: &str) -> Line {
+    let starts =
+        |word: &str| line.strip_prefix(word).is_some_and(|rest| rest.chars().next().is_none_or(char::is_whitespace));
+    let is_key = |key: &str| !key.is_empty() && !key.contains(char::is_whitespace);
+    match line.trim_start().chars().next() {
+        None | Some('#') => Line::Filler,
+        _ if line.starts_with([' ', '\t', '{', '}', ']']) => Line::Yaml,
+        _ if starts("---") || starts("...") => Line::Separator,
+        _ if line.starts_with(LOG_START) => Line::LogStart,
+        _ if MESSAGES.iter().any(|start| line.starts_with(start)) => Line::Message,
+        _ if ["NAME", "NAMESPACE", "LAST"].into_iter().any(starts) && !line.contains(char::is_lowercase) => Line::Table,
+        _ if starts("-") || line.split_once(':').is_some_and(|(key, _)| is_key(key) && starts(&format!("{key}:"))) => {
+            Line::Yaml
         }
+        _ => Line::Text,
     }
-    Ok(documents)
 }
 
-fn is_filler(line: &str) -> bool {
-    let line = line.trim();
-    line.is_empty() || line == "---" || line.starts_with('#')
-}
-
-/// Splits at lines that start with `---`. At column 0 that always starts a document, even inside a block scalar.
-fn split_documents(text: &str) -> Vec<(usize, &str)> {
-    let mut pieces = Vec::new();
-    let (mut begin, mut begin_line, mut offset) = (0, 1, 0);
-    for (index, line) in text.split_inclusive('\n').enumerate() {
-        let marker =
-            line.strip_prefix("---").is_some_and(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace));
-        if marker && offset > begin {
-            pieces.push((begin_line, &text[begin..offset]));
-            (begin, begin_line) = (offset, index + 1);
+/// The YAML document at the start of a text. The output of several commands has no separators, so a document also ends
+/// where its `apiVersion` would repeat.
+fn yaml_piece(text: &str) -> &str {
+    let (mut length, mut has_version) = (0, false);
+    for line in lines(text) {
+        let is_top = !line.starts_with([' ', '\t']);
+        let repeats = line.starts_with("apiVersion:") && std::mem::replace(&mut has_version, true);
+        let is_other = || !matches!(classify(line), Line::Yaml | Line::Filler) || starts_json(&text[length..]);
+        if length > 0 && is_top && (repeats || line.starts_with('\u{feff}') || is_other()) {
+            break;
         }
-        offset += line.len();
+        length += line.len();
     }
-    pieces.push((begin_line, &text[begin..]));
-    pieces.retain(|(_, piece)| !piece.lines().all(is_filler));
-    pieces
-}
-
-fn yaml_options() -> serde_saphyr::Options {
-    serde_saphyr::options! {
-        // The file size limit already bounds these sizes. Nesting and aliases stay limited, because they can expand.
-        budget: serde_saphyr::budget! {
-            max_events: usize::MAX,
-            max_nodes: usize::MAX,
-            max_total_scalar_bytes: usize::MAX,
-            max_documents: usize::MAX,
-            max_depth: 256,
-        },
-        // kubectl writes no aliases at all.
-        alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 10_000 },
-        leading_zero_numbers_as_strings: true,
-        underscored_numbers_as_strings: true,
-        non_finite_float_policy: serde_saphyr::options::NonFiniteFloatPolicy::AsString,
-        with_snippet: false,
-    }
+    &text[..length]
 }
 
 #[cfg(test)]
 mod tests {
-    use std::fmt::Write as _;
-
-    use serde_json::json;
-
     use super::*;
 
-    fn read(text: &str) -> Result<Vec<(usize, Value)>, String> {
-        parse(Path::new("f"), text.as_bytes())
-            .map(|documents| documents.into_iter().map(|document| (document.line, document.value)).collect())
-            .map_err(|error| error.to_string())
+    /// Describes each part as `LINE:WHAT`.
+    fn parts(text: &str) -> String {
+        let mut found = Vec::new();
+        let scanned = scan(Path::new("f"), text.to_owned(), |line, part| {
+            found.push(match part {
+                Part::Json(json) | Part::Yaml(json) => format!("{line}:{}", json.as_str().replace(['\n', '"'], "")),
+                Part::Message(_) => format!("{line}:Message"),
+                other => format!("{line}:{other:?}"),
+            });
+            Ok(())
+        });
+        scanned.map_or_else(|error| error.to_string(), |()| found.join(" "))
     }
 
     #[test]
-    fn parses_scalars_like_kubectl() {
-        let rows: &[(&str, Value)] = &[
-            ("true", json!(true)),
-            ("\"true\"", json!("true")),
-            ("yes", json!(true)),
-            ("\"yes\"", json!("yes")),
-            ("'no'", json!("no")),
-            ("\"on\"", json!("on")),
-            ("\"y\"", json!("y")),
-            ("null", json!(null)),
-            ("~", json!(null)),
-            ("\"null\"", json!("null")),
-            ("", json!(null)),
-            ("\"\"", json!("")),
-            ("42", json!(42)),
-            ("\"42\"", json!("42")),
-            ("21474836480", json!(21_474_836_480_i64)),
-            ("9223372036854775807", json!(i64::MAX)),
-            ("-1", json!(-1)),
-            ("1.5", json!(1.5)),
-            ("\"1e3\"", json!("1e3")),
-            ("\"0755\"", json!("0755")),
-            ("1_000", json!("1_000")),
-            ("2026-11-30T01:00:00Z", json!("2026-11-30T01:00:00Z")),
-            ("\"2026-11-30T01:00:00Z\"", json!("2026-11-30T01:00:00Z")),
-            ("2026-11-30", json!("2026-11-30")),
-            ("nan", json!("nan")),
-            ("inf", json!("inf")),
-            ("infinity", json!("infinity")),
-            ("v1.33.1+k3s1", json!("v1.33.1+k3s1")),
-            ("10.0.0.1", json!("10.0.0.1")),
-            ("1:20", json!("1:20")),
-            ("5Gi", json!("5Gi")),
-            ("{}", json!({})),
-            ("[]", json!([])),
+    fn finds_documents_between_other_content() {
+        let log = "==== START logs for container a of pod b/c ====\n{\"kind\": \"Node\"}\nno newline==== END logs for a ====\n";
+        let rows: &[(&str, &str)] = &[
+            ("apiVersion: a\n---\napiVersion: b\n", "1:{apiVersion:a} 3:{apiVersion:b}"),
+            ("apiVersion: a\nkind: k\napiVersion: b\n", "1:{apiVersion:a,kind:k} 3:{apiVersion:b}"),
+            ("---\n---\n# c\n\n---\napiVersion: a\n...\n", "6:{apiVersion:a}"),
+            ("apiVersion: a\r\n---\r\n\u{feff}apiVersion: b\r\n", "1:{apiVersion:a} 3:{apiVersion:b}"),
+            ("---\n{\n  apiVersion: \"a\",\n}\n--- {apiVersion: b}\n", "2:{apiVersion:a} 5:{apiVersion:b}"),
+            ("apiVersion: |\n  {\"a\": 1}\n  ---\n{\"b\":2}", "1:{apiVersion:{\\a\\: 1}\\n---\\n} 4:{b:2}"),
+            ("\n  {\"a\":\n1}\n\n{\"a\":2}{\"a\":3}[{}]\n", "2:{a:1} 5:{a:2} 5:{a:3} 5:[{}]"),
+            ("{}Error from server (NotFound): x\n{}", "1:{} 1:Message 2:{}"),
+            (
+                "$ kubectl get no\nWarning: old\napiVersion: a\nDone.\n",
+                "1:Foreign 2:Message 3:{apiVersion:a} 4:Foreign",
+            ),
+            (&format!("{{}}\n{log}{{}}"), "1:{} 2:Log 5:{}"),
+            ("NAME   STATUS\na      Ready\n", "1:Table 2:Foreign"),
+            ("level: info: started\n{\"a\" 1}\n", "1:Foreign 2:Foreign"),
         ];
         for (text, expected) in rows {
-            let got = read(&format!("value: {text}\n"));
-            assert_eq!(got.as_ref().map(|documents| &documents[0].1["value"]), Ok(expected), "{text}");
+            assert_eq!(parts(text), *expected, "{text}");
         }
     }
 
     #[test]
-    fn block_text_keeps_its_lines() {
-        let text = "data:\n  a: |\n    {\"x\": \"yes\"}\n    --- not a marker\n  b: |-\n    one\n    two\n  c: >-\n    one\n    two\n";
-        let expected = json!({"data": {"a": "{\"x\": \"yes\"}\n--- not a marker\n", "b": "one\ntwo", "c": "one two"}});
-        assert_eq!(read(text), Ok(vec![(1, expected)]));
-    }
-
-    #[test]
-    fn several_documents_keep_their_lines() {
-        let rows: &[(&str, &str, &[usize])] = &[
-            ("one YAML", "a: 1\n", &[1]),
-            ("marker first", "---\na: 1\n", &[2]),
-            ("two", "a: 1\n---\na: 2\n", &[1, 3]),
-            ("empty ones between", "---\n---\n# c\n---\na: 1\n---\n", &[5]),
-            ("CRLF", "a: 1\r\n---\r\na: 2\r\n", &[1, 3]),
-            ("comment first", "# dumped at night\n\na: 1\n", &[3]),
-            ("flow after a marker", "---\n{\"a\": 1}\n--- {a: 2}\n", &[2, 3]),
-            ("a byte order mark", "\u{feff}a: 1\n", &[1]),
-            ("one JSON", "{\"a\": 1}", &[1]),
-            ("JSON one after another", "{\"a\":\n 1}\n\n{\"a\": 2}{\"a\": 3}\n", &[1, 4, 4]),
-            ("JSON after white space", "\n\n  {\"a\": 1}\n", &[3]),
+    fn damaged_output_is_not_foreign() {
+        let rows = [
+            ("{\n \"items\": [\n  1,", "f:3: unexpected end of the JSON document that starts on line 1"),
+            ("{}\n{\"ki", "f:2: unexpected end of the JSON document that starts on line 2"),
+            ("{}\n{\n \"kind\" 1}", "f:3: invalid JSON: expected `:`"),
+            ("{\"items\": [{},\nWarning: x\n{}]}", "f:2: invalid JSON: expected value"),
+            ("me\":\"a\"}}],\"kind\":\"List\"}", "f:1: this line has a part of a JSON document"),
+            ("  }],\n  \"kind\": \"List\"\n}", "f:1: invalid YAML"),
+            ("apiVersion: v1\nb: [1,\n", "f:2: invalid YAML: unclosed bracket"),
+            ("apiVersion: v1\n---\napiVersion: v1\nb: 1\nb: 2\n", "f:5: invalid YAML: "),
+            ("apiVersion: v1\nkind: List\nitems:\n- a: 1\n--More--\n  b: 2\n", "f:6: other text interrupts"),
+            ("{}\n==== START logs for container a ====\nx\n", "f:2: a container's log has no end"),
         ];
-        for (name, text, lines) in rows {
-            let got = read(text).map(|documents| documents.iter().map(|(line, _)| *line).collect::<Vec<_>>());
-            assert_eq!(got, Ok(lines.to_vec()), "{name}");
+        for (text, expected) in rows {
+            assert!(parts(text).starts_with(expected), "{text}: {}", parts(text));
         }
-    }
-
-    #[test]
-    fn rejects_files_that_are_not_dumps() {
-        let rows: &[(&str, &[u8], &str)] = &[
-            ("empty", b"", "f: file is empty"),
-            ("white space", b" \n\n", "f: file is empty"),
-            ("only markers", b"---\n# nothing\n---\n", "f: file contains no document"),
-            ("gzip", b"\x1f\x8b\x08\x00", "f: file is compressed with gzip"),
-            ("UTF-16", b"\xff\xfea\x00", "f: file is encoded as UTF-16"),
-            ("binary", b"\x7fELF\x02\x01\x00\x00", "f: not a text file"),
-            ("table", b"NAME      STATUS   ROLES\nworker1   Ready    cp\n", "f:1: file contains a kubectl table"),
-            ("table of all", b"\nNAMESPACE  NAME\nx  y\n", "f:2: file contains a kubectl table"),
-            (
-                "message",
-                b"Error from server (Forbidden): nodes is forbidden\n",
-                "f:1: file contains a kubectl message: Error from",
-            ),
-            ("none", b"No resources found\n", "f:1: file contains a kubectl message: No resources found"),
-            ("truncated JSON", b"{\n \"a\": [\n  1,", "f:3: unexpected end of the JSON document that starts on line 1"),
-            ("truncated second JSON", b"{}\n{\"a\":", "f:2: unexpected end of the JSON document that starts on line 2"),
-            ("bad JSON", b"{\n \"a\" 1}", "f:2: invalid JSON: expected `:`"),
-            ("message after JSON", b"{}\nError from server", "f:2: invalid JSON: expected value"),
-            ("bad YAML", b"a: 1\nb: [1,\n", "f:2: invalid YAML: unclosed bracket"),
-            ("bad second YAML", b"a: 1\n---\nb: 1\nb: 2\n", "f:4: invalid YAML: "),
-        ];
-        for (name, bytes, expected) in rows {
-            let error = parse(Path::new("f"), bytes).expect_err(name).to_string();
-            assert!(error.starts_with(expected), "{name}: expected {expected}\ngot {error}");
-        }
-    }
-
-    #[test]
-    fn aliases_and_depth_are_bounded() {
-        let mut bomb = "a0: &a0 [x,x,x,x,x,x,x,x,x,x]\n".to_owned();
-        for level in 1..12 {
-            let alias = format!("*a{}", level - 1);
-            let _ = writeln!(bomb, "a{level}: &a{level} [{}]", vec![alias; 10].join(","));
-        }
-        assert!(read(&bomb).is_err());
-        assert!(read(&format!("a: {}{}\n", "[".repeat(5_000), "]".repeat(5_000))).is_err());
-        assert!(read(&format!("{{\"a\": {}{}}}", "[".repeat(5_000), "]".repeat(5_000))).is_err());
     }
 }

@@ -1,31 +1,35 @@
-//! Lists and reads the files of a dump, within limits.
+//! Lists the files of a dump, within limits.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::DumpError;
+use crate::cli::text_file::is_stdin;
 
-/// Limits for reading a dump. Input that exceeds them is unlikely to be a dump.
+/// Limits for reading a dump. They allow for Kubernetes' own limits of 5,000 nodes and 150,000 pods.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// The maximum file size in bytes. `kubectl get nodes -o json` for 5,000 nodes is about 100 MB.
-    pub file_bytes: u64,
-    /// The maximum total number of files.
+    /// The maximum size of all files that are read, in bytes. `kubectl get pods -o json` prints about 20 kB per pod.
+    pub bytes: u64,
+    /// The maximum total number of files and directories. `kubectl cluster-info dump` writes two per pod.
     pub files: usize,
     /// The maximum directory depth. This also stops symlink loops.
     pub depth: usize,
-    /// The maximum number of objects of the kinds that maint reads.
+    /// The maximum number of objects.
     pub objects: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { file_bytes: 512 * 1024 * 1024, files: 10_000, depth: 16, objects: 2_000_000 }
+        Self { bytes: 8 * 1024 * 1024 * 1024, files: 1_000_000, depth: 16, objects: 2_000_000 }
     }
 }
 
-/// Returns `path` if it is a file, or all files below it, sorted and without dot files.
+/// Returns `path` if it is a file or stdin, or all files below it, sorted and without dot files.
 pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
+    if is_stdin(path) {
+        return Ok(vec![path.to_owned()]);
+    }
     let metadata = fs::metadata(path).map_err(|error| {
         DumpError::new(
             path,
@@ -38,7 +42,7 @@ pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
         return Ok(vec![path.to_owned()]);
     }
     let mut found = Vec::new();
-    walk(path, 0, limits, &mut found)?;
+    walk(path, 0, limits, &mut 0, &mut found)?;
     if found.is_empty() {
         return Err(DumpError::new(
             path,
@@ -51,7 +55,13 @@ pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
     Ok(found)
 }
 
-fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -> Result<(), DumpError> {
+fn walk(
+    folder: &Path,
+    depth: usize,
+    limits: Limits,
+    seen: &mut usize,
+    found: &mut Vec<PathBuf>,
+) -> Result<(), DumpError> {
     let unreadable =
         |error: std::io::Error| DumpError::new(folder, None, error.to_string(), "make the directory readable");
     if depth > limits.depth {
@@ -70,33 +80,18 @@ fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -
         }
         let path = entry.path();
         // Follow symlinks, because a mounted ConfigMap consists of them.
-        let metadata = fs::metadata(&path)
-            .map_err(|error| DumpError::new(&path, None, error.to_string(), "remove it or make it readable"))?;
-        if metadata.is_dir() {
-            walk(&path, depth + 1, limits, found)?;
+        if path.is_dir() {
+            walk(&path, depth + 1, limits, seen, found)?;
         } else {
             found.push(path);
         }
-        if found.len() > limits.files {
+        *seen += 1;
+        if *seen > limits.files {
             let problem = format!("more than {} files", limits.files);
             return Err(DumpError::new(folder, None, problem, "specify a directory that contains only the dump"));
         }
     }
     Ok(())
-}
-
-/// Reads a file, within the size limit.
-pub fn read(path: &Path, limits: Limits) -> Result<Vec<u8>, DumpError> {
-    let unreadable = |error: std::io::Error| DumpError::new(path, None, error.to_string(), "make the file readable");
-    let metadata = fs::metadata(path).map_err(unreadable)?;
-    if !metadata.is_file() {
-        return Err(DumpError::new(path, None, "not a regular file", "save the output of kubectl to a file first"));
-    }
-    if metadata.len() > limits.file_bytes {
-        let problem = format!("file has {} bytes, the limit is {}", metadata.len(), limits.file_bytes);
-        return Err(DumpError::new(path, None, problem, "split it into one file per kind"));
-    }
-    fs::read(path).map_err(unreadable)
 }
 
 #[cfg(test)]
@@ -122,10 +117,8 @@ mod tests {
         for name in ["a", "b", "c"] {
             fs::write(folder.path().join(name), "12345").expect("written");
         }
-        let limits = Limits { files: 2, file_bytes: 4, ..Limits::default() };
+        let limits = Limits { files: 2, ..Limits::default() };
         assert!(list(folder.path(), limits).expect_err("too many").to_string().contains("more than 2 files"));
-        let error = read(&folder.path().join("a"), limits).expect_err("too big").to_string();
-        assert!(error.contains("has 5 bytes, the limit is 4"), "{error}");
         std::os::unix::fs::symlink(folder.path(), folder.path().join("loop")).expect("linked");
         let error = list(folder.path(), Limits { depth: 3, ..Limits::default() }).expect_err("a loop").to_string();
         assert!(error.contains("more than 3 deep"), "{error}");

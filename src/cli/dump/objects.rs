@@ -1,369 +1,356 @@
-//! Indexes a dump's documents by kind. It unpacks lists, records Status objects and empty lists, and drops kinds that
-//! maint does not read.
+//! Indexes a dump's documents by kind, and unpacks lists.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 
-use maint_core::api::SourceId;
+use maint_core::api::names;
 use maint_core::facts::{FailureKind, SOURCES, SourceSpec};
+use maint_core::snapshot::Snapshot;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
-use super::documents::Document;
-use super::{DumpError, Limits, full_resource};
+use super::DumpError;
+use super::coverage::{Coverage, Subject};
+use super::documents::{Json, SAVE_AGAIN};
 
-/// One object of a kind that maint reads.
+/// The maximum depth of lists in lists.
+const MAX_DEPTH: usize = 4;
+
+/// The file and line of a document.
+#[derive(Debug, Clone)]
+pub struct Location {
+    /// The file.
+    pub file: Arc<Path>,
+    /// The 1-based line.
+    pub line: usize,
+}
+
+impl Location {
+    fn error(&self, problem: impl Into<String>, help: impl Into<String>) -> DumpError {
+        DumpError::new(&self.file, Some(self.line), problem, help)
+    }
+}
+
+/// One object.
 #[derive(Debug)]
 pub struct Object {
     /// The object's `apiVersion`, or that of its list.
-    pub api_version: String,
-    /// The document.
-    pub value: Value,
-    /// The file and line of its document.
-    location: (PathBuf, usize),
+    pub api_version: Box<str>,
+    /// `metadata.name`, or empty.
+    pub name: Box<str>,
+    /// `metadata.namespace`, or empty.
+    pub namespace: Box<str>,
+    json: Json,
+    location: Location,
 }
 
 impl Object {
-    /// Returns a string field of `metadata`.
-    pub fn metadata(&self, key: &str) -> Option<&str> {
-        metadata(&self.value, key)
+    /// Parses the document. It is `null`, which no source can decode, if it exceeds the parser's limits.
+    pub fn value(&self) -> Value {
+        serde_json::from_str(self.json.as_str()).unwrap_or_default()
+    }
+
+    /// Parses only `metadata.labels`.
+    pub fn labels(&self) -> Value {
+        let metadata = field(self.json.as_str(), "metadata");
+        parse(metadata.and_then(|metadata| field(metadata.get(), "labels"))).unwrap_or_default()
     }
 
     /// `Kind namespace/name`
-    pub fn name(&self, kind: &str) -> String {
-        let name = self.metadata("name").unwrap_or("without a name");
-        match self.metadata("namespace") {
-            Some(namespace) if !namespace.is_empty() => format!("{kind} {namespace}/{name}"),
-            _ => format!("{kind} {name}"),
+    pub fn describe(&self, kind: &str) -> String {
+        match (&*self.namespace, &*self.name) {
+            (_, "") => format!("{kind} without a name"),
+            ("", name) => format!("{kind} {name}"),
+            (namespace, name) => format!("{kind} {namespace}/{name}"),
         }
+    }
+
+    /// The document without what depends on the command that saved it.
+    fn content(&self) -> Value {
+        let mut value = self.value();
+        if let Some(fields) = value.as_object_mut() {
+            fields.retain(|key, _| key != "apiVersion" && key != "kind");
+            fields.get_mut("metadata").and_then(|metadata| metadata.as_object_mut()?.remove("managedFields"));
+        }
+        value
     }
 }
 
-/// How completely the dump covers a kind.
-#[derive(Debug)]
-pub enum Coverage {
-    /// The kind does not appear.
-    Missing,
-    /// There are single objects but no list, so there may be others.
-    Singles {
-        /// The first file with such an object.
-        file: PathBuf,
-    },
-    /// There is a list.
-    Listed,
-    /// There is an empty `List` in a file named after the kind.
-    EmptyList {
-        /// The file.
-        file: PathBuf,
-    },
-    /// The API returned an error, or the list is incomplete.
-    Failed {
-        /// The kind of failure.
-        kind: FailureKind,
-        /// The message, including the file name.
-        detail: String,
-    },
+/// The fields that identify a document. Foreign documents may have them with any type.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Envelope<'a> {
+    #[serde(borrow)]
+    api_version: Option<&'a RawValue>,
+    #[serde(borrow)]
+    kind: Option<&'a RawValue>,
+    #[serde(borrow)]
+    metadata: Option<&'a RawValue>,
+    /// Go writes a list without items as `null`, which differs from a missing key.
+    #[serde(borrow, deserialize_with = "present")]
+    items: Option<&'a RawValue>,
+}
+
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
+    Deserialize::deserialize(deserializer).map(Some)
+}
+
+fn members(json: &str) -> BTreeMap<String, &RawValue> {
+    serde_json::from_str(json).unwrap_or_default()
+}
+
+fn field<'a>(json: &'a str, key: &str) -> Option<&'a RawValue> {
+    members(json).remove(key)
+}
+
+fn parse<T: DeserializeOwned>(json: Option<&RawValue>) -> Option<T> {
+    serde_json::from_str(json?.get()).ok()
+}
+
+/// API group and kind.
+type Kind = (String, String);
+
+fn kind_of(api_version: &str, kind: &str) -> Kind {
+    (api_version.split_once('/').map_or("", |(group, _)| group).to_owned(), kind.to_owned())
+}
+
+/// The list that contains a document.
+#[derive(Clone, Copy, Default)]
+struct Container<'a> {
+    depth: usize,
+    /// The `apiVersion` and kind that the items of a typed list omit.
+    typed: Option<(&'a str, &'a str)>,
+    /// Whether it is a Kubernetes list, as opposed to none or a bare JSON array.
+    is_list: bool,
 }
 
 /// The objects of a dump by kind.
 #[derive(Debug, Default)]
 pub struct Objects {
-    by_source: BTreeMap<SourceId, Vec<Object>>,
-    coverage: BTreeMap<SourceId, Coverage>,
-    /// The position of each object, by kind, namespace and name.
-    known: HashMap<(SourceId, String, String), usize>,
+    by_kind: BTreeMap<Kind, Vec<Object>>,
+    /// The strongest evidence about each subject.
+    evidence: BTreeMap<Subject, Coverage>,
     /// The API groups in the CRD list, or `None` if the dump has no CRD list.
-    crd_groups: Option<BTreeSet<String>>,
+    pub crd_groups: Option<BTreeSet<String>>,
+    /// Whether a `List` has several kinds, as after `kubectl get nodes,pods`. It does not show which were requested.
+    pub has_mixed_list: bool,
+    /// The description of a snapshot, if the dump is one.
+    pub snapshot: Option<Snapshot>,
+    /// The maximum number of objects.
+    limit: usize,
     count: usize,
-    /// If set, only this kind is kept instead of the built-in sources.
-    only: Option<SourceSpec>,
-}
-
-/// The location of a document.
-struct Location<'a> {
-    file: &'a Path,
-    line: usize,
-}
-
-impl Location<'_> {
-    fn error(&self, problem: impl Into<String>, help: impl Into<String>) -> DumpError {
-        DumpError::new(self.file, Some(self.line), problem, help)
-    }
 }
 
 impl Objects {
-    /// Keeps only this kind, which need not be a built-in source.
-    pub fn only(row: SourceSpec) -> Self {
-        Self { only: Some(row), ..Self::default() }
+    /// Creates an index for at most this many objects.
+    pub fn with_limit(limit: usize) -> Self {
+        Self { limit, ..Self::default() }
     }
 
-    fn rows(&self) -> &[SourceSpec] {
-        self.only.as_ref().map_or(SOURCES, std::slice::from_ref)
+    /// Whether more objects than the limit were added.
+    pub const fn is_over_limit(&self) -> bool {
+        self.count > self.limit
     }
 
-    /// The source under which a kind is stored: the first one that reads it.
-    pub fn row_of(&self, spec: &SourceSpec) -> SourceSpec {
-        *self.rows().iter().find(|one| one.kind == spec.kind && one.group == spec.group).unwrap_or(spec)
+    /// The objects of a source's kind, in the order in which they were read.
+    pub fn of(&self, spec: &SourceSpec) -> &[Object] {
+        self.by_kind.get(&(spec.group.to_owned(), spec.kind.to_owned())).map_or(&[], Vec::as_slice)
     }
 
-    /// The objects of a kind, in the order in which they were read.
-    pub fn of(&self, source: SourceId) -> &[Object] {
-        self.by_source.get(&source).map_or(&[], Vec::as_slice)
+    /// Whether the dump has any object of an API group.
+    pub fn has_group(&self, group: &str) -> bool {
+        self.by_kind.keys().any(|(known, _)| known == group)
     }
 
     /// How completely the dump covers a kind.
     pub fn coverage(&self, spec: &SourceSpec) -> &Coverage {
-        self.coverage.get(&spec.id).unwrap_or(&Coverage::Missing)
+        let found = self.evidence.iter().filter(|(subject, _)| subject.is(spec)).map(|(_, coverage)| coverage);
+        found.max_by_key(|coverage| coverage.rank()).unwrap_or(&Coverage::Missing)
     }
 
-    /// API groups of the dump's CRD list, if it has one.
-    pub const fn crd_groups(&self) -> Option<&BTreeSet<String>> {
-        self.crd_groups.as_ref()
-    }
-
-    /// Adds one document.
-    pub fn add(&mut self, file: &Path, document: Document, limits: Limits) -> Result<(), DumpError> {
-        let location = Location { file, line: document.line };
-        self.add_value(&location, document.value, false, limits)
-    }
-
-    /// Adds a document or a list item.
-    fn add_value(
-        &mut self,
-        location: &Location<'_>,
-        mut value: Value,
-        listed: bool,
-        limits: Limits,
-    ) -> Result<(), DumpError> {
-        let (api_version, kind) = match (text(&value, "apiVersion"), text(&value, "kind")) {
-            (Some(api_version), Some(kind)) => (api_version.to_owned(), kind.to_owned()),
-            _ if value.get("items").is_some() => {
-                let problem = "document has items but no kind";
-                return Err(location
-                    .error(problem, "the file is truncated (kubectl writes the kind after the items); save it again"));
-            }
-            _ => {
-                let help =
-                    "save the output of `kubectl get KIND -A -o yaml` (or `-o json`) instead, or remove the file";
-                return Err(location.error("not a Kubernetes object: apiVersion and kind are missing", help));
-            }
-        };
-        if kind == "Status" && value.get("items").is_none() {
-            return self.add_status(location, &value);
-        }
-        let items = value.get_mut("items").map(Value::take);
-        match (kind.strip_suffix("List"), items) {
-            (Some(of), Some(items)) => self.add_list(location, &api_version, of, &value, items, limits),
-            (Some(_), None) => {
-                Err(location.error(format!("{kind} has no items field"), "the file is truncated; save it again"))
-            }
-            (None, _) => self.add_object(location, api_version, &kind, value, listed, limits),
-        }
-    }
-
-    /// Adds a list's items. `of` is empty for kubectl's generic `List`, whose items have their own kinds.
-    fn add_list(
-        &mut self,
-        location: &Location<'_>,
-        api_version: &str,
-        of: &str,
-        list: &Value,
-        items: Value,
-        limits: Limits,
-    ) -> Result<(), DumpError> {
-        let items = match items {
-            Value::Array(items) => items,
-            // Go writes a list without items as null.
-            Value::Null => Vec::new(),
-            _ => return Err(location.error("items is not a list", "save the output of kubectl again")),
-        };
-        let typed = (!of.is_empty()).then(|| find(self.rows(), api_version, of)).flatten();
-        let named = find_by_file(self.rows(), location.file);
-        if let Some(spec) = typed {
-            self.mark(spec.id, Coverage::Listed);
-        } else if items.is_empty()
-            && of.is_empty()
-            && let Some(spec) = named
-        {
-            self.mark(spec.id, Coverage::EmptyList { file: location.file.to_owned() });
-        }
-        // This is one page of a longer list, so the rest is missing.
-        let is_page = list.pointer("/metadata/continue").and_then(Value::as_str).is_some_and(|next| !next.is_empty());
-        if is_page && let Some(spec) = typed.or(named) {
-            let detail =
-                format!("{} contains only one page of a list (metadata.continue is set)", location.file.display());
-            self.mark(spec.id, Coverage::Failed { kind: FailureKind::Partial, detail });
-        }
-        let is_crd = |api_version: &str, kind: &str| group_of(api_version) == CRD_GROUP && kind == CRD_KIND;
-        if is_crd(api_version, of) || (!items.is_empty() && items.iter().all(|item| is_crd_item(item, is_crd))) {
-            if !is_page {
-                self.add_crds(&items);
-            }
-            if self.only.is_none_or(|row| row.kind != CRD_KIND) {
-                return Ok(());
-            }
-        }
-        for item in items {
-            if !item.is_object() {
-                return Err(location.error("list item is not an object", "save the output of kubectl again"));
-            }
-            match (text(&item, "apiVersion"), text(&item, "kind")) {
-                // Items of a typed list omit apiVersion and kind.
-                (None, None) if !of.is_empty() => {
-                    self.add_object(location, api_version.to_owned(), of, item, true, limits)?;
-                }
-                _ => self.add_value(location, item, true, limits)?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Only a list shows which CRDs exist. A single CRD does not rule out others.
-    fn add_crds(&mut self, items: &[Value]) {
-        let groups = items.iter().filter_map(|item| item.pointer("/spec/group")?.as_str()).map(str::to_owned);
-        self.crd_groups.get_or_insert_default().extend(groups);
-    }
-
-    fn add_object(
-        &mut self,
-        location: &Location<'_>,
-        api_version: String,
-        kind: &str,
-        value: Value,
-        listed: bool,
-        limits: Limits,
-    ) -> Result<(), DumpError> {
-        let Some(spec) = find(self.rows(), &api_version, kind) else { return Ok(()) };
-        self.count += 1;
-        if self.count > limits.objects {
-            let problem = format!("the dump has more than {}", maint_core::text::count(limits.objects, "object"));
-            return Err(location.error(problem, "dump one cluster only, and only the kinds that maint reads"));
-        }
-        self.mark(
-            spec.id,
-            if listed { Coverage::Listed } else { Coverage::Singles { file: location.file.to_owned() } },
-        );
-        let object = Object { api_version, value, location: (location.file.to_owned(), location.line) };
-        let objects = self.by_source.entry(spec.id).or_default();
-        if let Some(name) = object.metadata("name") {
-            let key = (spec.id, object.metadata("namespace").unwrap_or_default().to_owned(), name.to_owned());
-            if let Some(first) = self.known.get(&key).and_then(|index| objects.get(*index)) {
-                return if first.value == object.value {
-                    Ok(())
-                } else {
-                    Err(duplicate_error(location, &spec, first, &object))
-                };
-            }
-            self.known.insert(key, objects.len());
-        }
-        objects.push(object);
-        Ok(())
-    }
-
-    /// Records a `Status` that the API returned instead of a list.
-    fn add_status(&mut self, location: &Location<'_>, status: &Value) -> Result<(), DumpError> {
-        let named = status.pointer("/details/kind").and_then(Value::as_str);
-        let group = status.pointer("/details/group").and_then(Value::as_str).unwrap_or_default();
-        // `details.kind` is usually the plural resource name, and sometimes the kind.
-        let by_details = named.and_then(|name| {
-            let is_named = |spec: &&SourceSpec| spec.resource == name || spec.kind.eq_ignore_ascii_case(name);
-            self.rows().iter().filter(|spec| spec.group == group).find(is_named).copied()
-        });
-        let Some(spec) =
-            by_details.or_else(|| if named.is_none() { find_by_file(self.rows(), location.file) } else { None })
-        else {
-            // Ignore errors for kinds that maint does not read.
-            return if named.is_some() || self.only.is_some() {
-                Ok(())
-            } else {
-                let help = "name the file after the resource, such as nodes.json or volumes.longhorn.io.json";
-                Err(location.error("Status does not name a kind", help))
-            };
-        };
-        let reason = text(status, "reason").unwrap_or("no reason");
-        let code = status.get("code").and_then(Value::as_i64).unwrap_or_default();
-        let kind = match (reason, code) {
-            ("Forbidden" | "Unauthorized", _) | (_, 401 | 403) => FailureKind::Forbidden,
-            ("Timeout" | "ServerTimeout", _) | (_, 504) => FailureKind::Timeout,
-            _ => FailureKind::Server,
-        };
-        let message = text(status, "message").unwrap_or("no message");
-        let detail = format!("{} contains a Status {reason}: {message}", location.file.display());
-        self.mark(spec.id, Coverage::Failed { kind, detail });
-        Ok(())
-    }
-
-    /// Records a kind's coverage. A failure takes precedence over everything, and a list over weaker evidence.
-    fn mark(&mut self, source: SourceId, coverage: Coverage) {
-        let rank = |coverage: &Coverage| match coverage {
-            Coverage::Missing => 0,
-            Coverage::EmptyList { .. } => 1,
-            Coverage::Singles { .. } => 2,
-            Coverage::Listed => 3,
-            Coverage::Failed { .. } => 4,
-        };
-        let known = self.coverage.entry(source).or_insert(Coverage::Missing);
-        if rank(&coverage) > rank(known) {
+    /// Records evidence, unless there is stronger evidence already.
+    pub fn mark(&mut self, subject: Subject, coverage: Coverage) {
+        let known = self.evidence.entry(subject).or_insert(Coverage::Missing);
+        if coverage.rank() > known.rank() {
             *known = coverage;
         }
     }
+
+    /// Adds a document. Returns false if it is not Kubernetes output.
+    pub fn add(&mut self, location: &Location, json: &Json, may_be_truncated: bool) -> Result<bool, DumpError> {
+        let is_added = self.add_value(location, json, Container::default())?.is_some();
+        if !is_added && may_be_truncated && field(json.as_str(), "items").is_some() {
+            let help = "the file is truncated (kubectl writes the kind after the items); save it again";
+            return Err(location.error("document has items but no kind", help));
+        }
+        Ok(is_added)
+    }
+
+    /// Adds a document or a list item, and returns its kind. Returns `None` if it has none.
+    fn add_value(
+        &mut self,
+        location: &Location,
+        json: &Json,
+        within: Container<'_>,
+    ) -> Result<Option<Kind>, DumpError> {
+        let depth = within.depth + 1;
+        if json.as_str().starts_with('[') && !within.is_list {
+            return Ok(self.add_items(location, json, Container { depth, ..Container::default() })?.pop_first());
+        }
+        let envelope: Envelope<'_> = match serde_json::from_str(json.as_str()) {
+            _ if !json.as_str().starts_with('{') => return Ok(None),
+            Ok(envelope) => envelope,
+            Err(error) => return Err(location.error(format!("invalid document: {error}"), SAVE_AGAIN)),
+        };
+        let (api_version, kind) = (parse::<String>(envelope.api_version), parse::<String>(envelope.kind));
+        let (api_version, kind) = match (api_version.as_deref().zip(kind.as_deref()), within.typed) {
+            (Some(own), _) | (None, Some(own)) => own,
+            (None, None) => return Ok(None),
+        };
+        let metadata = envelope.metadata.map(|metadata| members(metadata.get())).unwrap_or_default();
+        let text = |key: &str| parse::<String>(metadata.get(key).copied()).unwrap_or_default();
+        match (kind.strip_suffix("List"), envelope.items) {
+            (Some(of), Some(items)) => {
+                let list = Container { depth, typed: (!of.is_empty()).then_some((api_version, of)), is_list: true };
+                self.add_list(location, &json.part(items.get()), list, !text("continue").is_empty())?;
+            }
+            // A custom kind such as `AccessList` has a name.
+            (Some(_), None) if text("name").is_empty() => {
+                return Err(
+                    location.error(format!("{kind} has no items field"), "the file is truncated; save it again")
+                );
+            }
+            _ if (api_version, kind) == ("v1", "Status") => {
+                let (subject, coverage) = Coverage::of_status(location, json.as_str())?;
+                self.mark(subject, coverage);
+            }
+            _ if (api_version, kind) == (names::OUTPUT_API_VERSION, Snapshot::KIND) => {
+                self.add_snapshot(location, json)?
+            }
+            _ => {
+                self.count += 1;
+                if self.is_over_limit() {
+                    let problem = format!("the dump has more than {}", maint_core::text::count(self.limit, "object"));
+                    return Err(location.error(problem, "use `maint snapshot`, which saves only what maint reads"));
+                }
+                let (name, namespace) = (text("name").into(), text("namespace").into());
+                let (json, file) = (json.clone(), Arc::clone(&location.file));
+                let object =
+                    Object { api_version: api_version.into(), name, namespace, json, location: location.clone() };
+                self.by_kind.entry(kind_of(api_version, kind)).or_default().push(object);
+                if !within.is_list {
+                    self.mark(Subject::Kind(kind_of(api_version, kind)), Coverage::Singles { file });
+                }
+            }
+        }
+        Ok(Some(kind_of(api_version, kind)))
+    }
+
+    /// Adds the items of a list and returns their kinds.
+    fn add_items(
+        &mut self,
+        location: &Location,
+        items: &Json,
+        list: Container<'_>,
+    ) -> Result<BTreeSet<Kind>, DumpError> {
+        if list.depth > MAX_DEPTH {
+            return Err(location.error(format!("lists are nested more than {MAX_DEPTH} deep"), SAVE_AGAIN));
+        }
+        let raw: Option<Vec<&RawValue>> =
+            serde_json::from_str(items.as_str()).map_err(|_| location.error("items is not a list", SAVE_AGAIN))?;
+        let mut kinds = BTreeSet::new();
+        for item in raw.into_iter().flatten() {
+            match self.add_value(location, &items.part(item.get()), list)? {
+                None if list.is_list => return Err(location.error("list item is not a Kubernetes object", SAVE_AGAIN)),
+                kind => kinds.extend(kind),
+            }
+        }
+        Ok(kinds)
+    }
+
+    /// Adds a list. A page lacks the rest of a longer list.
+    fn add_list(
+        &mut self,
+        location: &Location,
+        items: &Json,
+        list: Container<'_>,
+        is_page: bool,
+    ) -> Result<(), DumpError> {
+        let crd = kind_of("apiextensions.k8s.io/v1", "CustomResourceDefinition");
+        let known_crds = self.by_kind.get(&crd).map_or(0, Vec::len);
+        let mut kinds = self.add_items(location, items, list)?;
+        self.has_mixed_list |= kinds.len() > 1 && !is_page;
+        kinds.extend(list.typed.map(|(api_version, kind)| kind_of(api_version, kind)));
+        // Only a list shows which CRDs exist. A single CRD does not rule out others.
+        if kinds.contains(&crd) && !is_page {
+            let group = |crd: &Object| parse::<String>(field(field(crd.json.as_str(), "spec")?.get(), "group"));
+            let added = self.by_kind.get(&crd).into_iter().flatten().skip(known_crds);
+            self.crd_groups.get_or_insert_default().extend(added.filter_map(group));
+        }
+        let file = &location.file;
+        let coverage = match (is_page, kinds.is_empty()) {
+            (true, _) => Coverage::Failed {
+                kind: FailureKind::Partial,
+                detail: format!("{} contains only one page of a list (metadata.continue is set)", file.display()),
+            },
+            (false, true) => Coverage::EmptyList { file: Arc::clone(file) },
+            (false, false) => Coverage::Listed,
+        };
+        let named = kinds.is_empty().then(|| Subject::of_file(file));
+        for subject in kinds.into_iter().map(Subject::Kind).chain(named) {
+            self.mark(subject, coverage.clone());
+        }
+        Ok(())
+    }
+
+    fn add_snapshot(&mut self, location: &Location, json: &Json) -> Result<(), DumpError> {
+        let snapshot = serde_json::from_str(json.as_str()).map_err(|error| {
+            location.error(format!("invalid snapshot: {error}"), "read it with the version of maint that took it")
+        })?;
+        match self.snapshot.replace(snapshot) {
+            None => Ok(()),
+            Some(_) => Err(location.error("the dump has several snapshots", "specify one of them")),
+        }
+    }
+
+    /// Removes objects that appear twice. Fails if they differ and a built-in gate reads their kind. Another kind is
+    /// then unknown.
+    pub fn remove_duplicates(&mut self) -> Result<(), DumpError> {
+        for ((group, kind), objects) in &mut self.by_kind {
+            let mut first_of: HashMap<(&str, &str), &Object> = HashMap::new();
+            let mut is_first = Vec::with_capacity(objects.len());
+            for object in &*objects {
+                let first = *first_of.entry((&object.namespace, &object.name)).or_insert(object);
+                let is_repeated = !object.name.is_empty() && !std::ptr::eq(first, object);
+                is_first.push(!is_repeated);
+                if is_repeated && first.content() != object.content() {
+                    let error = conflict(kind, first, object);
+                    if SOURCES.iter().any(|spec| spec.group == group && spec.kind == kind) {
+                        return Err(error);
+                    }
+                    let failed = Coverage::Failed { kind: FailureKind::Partial, detail: error.problem };
+                    self.evidence.insert(Subject::Kind((group.clone(), kind.clone())), failed);
+                }
+            }
+            let mut is_first = is_first.into_iter();
+            objects.retain(|_| is_first.next().unwrap_or(true));
+        }
+        Ok(())
+    }
 }
 
-const CRD_GROUP: &str = "apiextensions.k8s.io";
-const CRD_KIND: &str = "CustomResourceDefinition";
-
-fn is_crd_item(item: &Value, is_crd: impl Fn(&str, &str) -> bool) -> bool {
-    matches!((text(item, "apiVersion"), text(item, "kind")), (Some(version), Some(kind)) if is_crd(version, kind))
-}
-
-fn duplicate_error(location: &Location<'_>, spec: &SourceSpec, first: &Object, second: &Object) -> DumpError {
-    let version = |object: &Object| object.metadata("resourceVersion").unwrap_or("none").to_owned();
+fn conflict(kind: &str, first: &Object, second: &Object) -> DumpError {
+    let version = |object: &Object| object.value()["metadata"]["resourceVersion"].as_str().unwrap_or("none").to_owned();
     let problem = format!(
         "{} differs from the one in {}:{} (resourceVersion {} and {})",
-        second.name(spec.kind),
-        first.location.0.display(),
-        first.location.1,
+        second.describe(kind),
+        first.location.file.display(),
+        first.location.line,
         version(second),
         version(first)
     );
-    location.error(problem, "the files were saved at different times; keep only one set")
-}
-
-fn text<'a>(value: &'a Value, key: &str) -> Option<&'a str> {
-    value.get(key).and_then(Value::as_str)
-}
-
-fn metadata<'a>(value: &'a Value, key: &str) -> Option<&'a str> {
-    value.get("metadata").and_then(|metadata| metadata.get(key)).and_then(Value::as_str)
-}
-
-fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |(group, _)| group)
-}
-
-/// Finds a source by group and kind, so that `nodes.longhorn.io` is not mistaken for a Node.
-fn find(rows: &[SourceSpec], api_version: &str, kind: &str) -> Option<SourceSpec> {
-    rows.iter().copied().find(|spec| spec.kind == kind && spec.group == group_of(api_version))
-}
-
-/// kubectl's short names for the kinds that maint reads.
-const SHORT_NAMES: [(&str, &str); 12] = [
-    ("cm", "configmaps"),
-    ("crd", "customresourcedefinitions"),
-    ("crds", "customresourcedefinitions"),
-    ("deploy", "deployments"),
-    ("ds", "daemonsets"),
-    ("hpa", "horizontalpodautoscalers"),
-    ("no", "nodes"),
-    ("pdb", "poddisruptionbudgets"),
-    ("po", "pods"),
-    ("pv", "persistentvolumes"),
-    ("rs", "replicasets"),
-    ("sts", "statefulsets"),
-];
-
-/// Finds the source that a file is named after: `nodes.json`, `pdb.yaml`, `volumes.longhorn.io.yaml`.
-fn find_by_file(rows: &[SourceSpec], file: &Path) -> Option<SourceSpec> {
-    let stem = file.file_stem()?.to_str()?.to_ascii_lowercase();
-    let stem = SHORT_NAMES.iter().find(|(short, _)| *short == stem).map_or(stem, |(_, name)| (*name).to_owned());
-    rows.iter().copied().find(|spec| full_resource(spec) == stem || format!("{}.{}", spec.resource, spec.group) == stem)
+    second.location.error(problem, "the files were saved at different times; keep only one set")
 }

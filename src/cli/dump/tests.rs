@@ -4,7 +4,8 @@ use std::fs;
 
 use maint_core::facts::longhorn::Volume;
 use maint_core::facts::{ConfigMap, HorizontalPodAutoscaler, Node, Pod, PodDisruptionBudget, VolumeAttachment};
-use serde_json::json;
+use maint_core::facts::{Item, SourceSpec};
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -17,7 +18,7 @@ fn read(files: &[(&str, String)], complete: bool) -> Result<(Dump, String), Stri
         fs::write(folder.path().join(name), text).expect("written");
     }
     let prefix = format!("{}/", folder.path().display());
-    match Dump::read(folder.path(), complete, Limits::default(), &[]) {
+    match Dump::read(folder.path(), complete, Limits::default()) {
         Ok(dump) => Ok((dump, prefix)),
         Err(error) => Err(error.to_string().replace(&prefix, "")),
     }
@@ -298,19 +299,19 @@ fn errors_name_file_line_and_what_to_do() {
         (
             "item is not an object",
             vec![("n", r#"{"apiVersion":"v1","kind":"List","items":[1]}"#.to_owned())],
-            "n:1: list item is not an object",
+            "n:1: list item is not a Kubernetes object",
         ),
         (
             "item without a kind",
             vec![("n", r#"{"apiVersion":"v1","kind":"List","items":[{}]}"#.to_owned())],
-            "n:1: not a Kubernetes object",
+            "n:1: list item is not a Kubernetes object",
         ),
         (
             "two versions of an object",
             vec![("a", n("1")), ("b", format!("\n{}", n("2")))],
             "b:2: Node a differs from the one in a:1 (resourceVersion 2 and 1)",
         ),
-        ("an empty file among good ones", vec![("a", n("1")), ("b", String::new())], "b: file is empty"),
+        ("an empty file among good ones", vec![("a", n("1")), ("b.json", String::new())], "b.json: file is empty"),
     ];
     for (name, files, expected) in rows {
         let error = read(&files, false).expect_err(name);
@@ -318,12 +319,14 @@ fn errors_name_file_line_and_what_to_do() {
         assert!(error.contains("\n  help: "), "{name}: {error}");
     }
     let folder = tempfile::tempdir().expect("a folder");
-    let error = Dump::read(folder.path(), false, Limits::default(), &[]).expect_err("empty").to_string();
+    let error = Dump::read(folder.path(), false, Limits::default()).expect_err("empty").to_string();
     assert!(error.contains("directory contains no files"), "{error}");
     fs::write(folder.path().join("n"), list(&[node("a", "1"), node("b", "1")])).expect("written");
     let limits = Limits { objects: 1, ..Limits::default() };
-    let error = Dump::read(folder.path(), false, limits, &[]).expect_err("too many").to_string();
+    let error = Dump::read(folder.path(), false, limits).expect_err("too many").to_string();
     assert!(error.contains("more than 1 object\n"), "{error}");
+    let error = Dump::read(folder.path(), false, Limits { bytes: 9, ..limits }).expect_err("too large").to_string();
+    assert!(error.contains("larger than the limit"), "{error}");
 }
 
 #[test]
@@ -452,4 +455,58 @@ fn an_optional_source_is_not_asked_only_if_the_dump_omits_its_kind() {
     assert_eq!(optional("crds.json", crds(&[("example.com", "Other")])), Observation::NotAsked);
     assert_eq!(optional("volumes.json", list(&[volume("v1", "longhorn-system")])).good().count(), 1);
     assert!(matches!(optional("volumes.json", forbidden("volumes", "longhorn.io")), Observation::Failed { .. }));
+}
+
+#[test]
+fn a_mixed_list_omits_empty_kinds_only_with_complete() {
+    let crd: Value = serde_json::from_str(&crds(&[("longhorn.io", "Volume")])).expect("JSON");
+    let files = [("all", list(&[node("a", "1"), crd["items"][0].clone()]))];
+    let settings = Settings::default();
+    assert!(outcome::<Pod>(&files, false, &settings).ends_with("or use --complete if there are none"));
+    assert_eq!(outcome::<Pod>(&files, true, &settings), "known 0 bad 0");
+    assert_eq!(outcome::<maint_core::facts::CiliumNode>(&files, false, &settings), "absent");
+    assert!(outcome::<Volume>(&files, true, &settings).contains("whose group is in the CRD list"));
+}
+
+#[test]
+fn foreign_content_is_skipped_and_a_damaged_list_is_unknown() {
+    let nodes = || list(&[node("a", "1")]);
+    let denied = "Error from server (Forbidden): nodes is forbidden: User \"u\" cannot list resource \"nodes\" in API \
+                  group \"\" at the cluster scope\n";
+    let rows = [
+        ("values.yaml", "replicas: 3\n".to_owned(), "known 1 bad 0", "skipped values.yaml:1: not a Kubernetes object"),
+        ("Chart.yaml", "apiVersion: v2\nname: a\n".to_owned(), "known 1 bad 0", "skipped Chart.yaml:1: not a"),
+        ("nodes.txt", "NAME  AGE\nb  1d\n".to_owned(), "known 1 bad 0", "skipped nodes.txt:1: a kubectl table (and 1"),
+        ("etcd.db", "\0\0\0".to_owned(), "known 1 bad 0", "skipped etcd.db: not a text file"),
+        ("audit.log.1", list(&[node("b", "1")]), "known 1 bad 0", "skipped audit.log.1: a log"),
+        ("logs.txt", list(&[node("b", "1")]), "known 1 bad 0", "skipped logs.txt: a log"),
+        (
+            "out",
+            format!("{denied}{}", list(&[])),
+            "failed forbidden: out:1: Error from",
+            "skipped out:1: a kubectl message",
+        ),
+        ("nodes.json", nodes()[..60].to_owned(), "failed partial: nodes.json:1: unexpected end", "its kind is unknown"),
+        ("nodes.yaml", String::new(), "failed partial: nodes.yaml: file is empty", "its kind is unknown"),
+        ("nodes.yaml", "apiVersion: v1\n".to_owned(), "failed partial: nodes.yaml:1: not a", "its kind is unknown"),
+    ];
+    for (name, text, expected, note) in rows {
+        let files = [("a", nodes()), (name, text)];
+        let got = outcome::<Node>(&files, true, &Settings::default());
+        assert!(got.starts_with(expected), "{name}: {got}");
+        let (dump, prefix) = read(&files, true).expect(name);
+        assert!(dump.notes.len() == 1 && dump.notes[0].replace(&prefix, "").contains(note), "{:?}", dump.notes);
+    }
+}
+
+#[test]
+fn a_truncated_file_never_shortens_a_list() {
+    let json = list(&[node("a", "1"), node("b", "1")]);
+    let yaml = format!("apiVersion: v1\nitems:\n- {}\n- {}\nkind: List\n", node("a", "1"), node("b", "1"));
+    for text in [json, yaml] {
+        for cut in (0..text.len()).step_by(3).flat_map(|at| [&text[..at], &text[at..]]) {
+            let got = outcome::<Node>(&[("x", cut.to_owned())], false, &Settings::default());
+            assert!(!got.starts_with("known") || got == "known 2 bad 0", "{cut}: {got}");
+        }
+    }
 }

@@ -43,6 +43,8 @@ maint_core::api::names! {
         Given = "given",
         /// The newest `renewTime` of the Leases in the dump.
         NewestLease = "newest-lease",
+        /// The time at which a snapshot was taken.
+        Snapshot = "snapshot",
     }
 }
 
@@ -53,6 +55,7 @@ impl Clock {
             Self::Machine => "local clock",
             Self::Given => "set by --now",
             Self::NewestLease => "latest Lease renewal in the dump",
+            Self::Snapshot => "time of the snapshot",
         }
     }
 }

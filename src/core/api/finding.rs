@@ -25,7 +25,7 @@ names! {
 }
 
 /// A field of an object that supports a finding.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, serde::Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Evidence {
     /// `Kind namespace/name`, or `Kind name`.

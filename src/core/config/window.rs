@@ -218,7 +218,9 @@ fn unknown_zone(name: &str, database: &TimeZoneDatabase) -> String {
     let city = |zone: &str| zone.rsplit('/').next().unwrap_or_default().to_owned();
     let distance = |known: &str| match known.to_lowercase() {
         known if known.contains('/') && city(&known) == city(&written) => Some(0),
-        known if written.contains('/') => Some(strsim::damerau_levenshtein(&known, &written)).filter(|edits| *edits == 1),
+        known if written.contains('/') => {
+            Some(strsim::damerau_levenshtein(&known, &written)).filter(|edits| *edits == 1)
+        }
         _ => None,
     };
     let known = database.available().map(|known| known.as_str().to_owned());
@@ -287,7 +289,11 @@ mod tests {
                 shown::<Zone>("Europe/Berln"),
                 Err("unknown time zone `Europe/Berln`, did you mean `Europe/Berlin`?"),
             ),
-            ("a city", shown::<Zone>("new york"), Err("unknown time zone `new york`, did you mean `America/New_York`?")),
+            (
+                "a city",
+                shown::<Zone>("new york"),
+                Err("unknown time zone `new york`, did you mean `America/New_York`?"),
+            ),
             ("an offset", shown::<Zone>("UTC+1"), Err("unknown time zone `UTC+1`; help: an offset does not follow")),
             ("an abbreviation", shown::<Zone>("PST"), Err("unknown time zone `PST`; help: use an IANA name")),
             ("jiff's placeholder zone", shown::<Zone>("Etc/Unknown"), Err("unknown time zone `Etc/Unknown`")),

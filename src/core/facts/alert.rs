@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{FailureKind, Fields, Item, Listed, Malformed, Observation};
 
 /// A firing alert.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Alert {
     /// The labels, including `alertname`.
     pub labels: BTreeMap<String, String>,

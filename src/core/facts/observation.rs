@@ -1,9 +1,11 @@
 //! The result of reading a source: known, absent, failed or not requested.
 
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
 /// The result of reading one source.
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", tag = "state")]
 pub enum Observation<T> {
     /// The source was not requested, or this input cannot provide it.
     #[default]
@@ -35,6 +37,16 @@ pub enum Observation<T> {
 pub type Listed<T> = Observation<Vec<Item<T>>>;
 
 impl<T> Observation<T> {
+    /// The same result with another value.
+    pub fn map<U>(&self, convert: impl FnOnce(&T) -> U) -> Observation<U> {
+        match self {
+            Self::NotAsked => Observation::NotAsked,
+            Self::Known { value, at } => Observation::Known { value: convert(value), at: *at },
+            Self::Absent { at } => Observation::Absent { at: *at },
+            Self::Failed { kind, detail, at } => Observation::Failed { kind: *kind, detail: detail.clone(), at: *at },
+        }
+    }
+
     /// The value, if it was read.
     pub const fn known(&self) -> Option<&T> {
         match self {
@@ -81,7 +93,8 @@ crate::api::names! {
 }
 
 /// One object of a list.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Item<T> {
     /// Decoded.
     Good(T),
@@ -90,7 +103,7 @@ pub enum Item<T> {
 }
 
 /// An object with a field that is missing or of the wrong type.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{object}: {path} {problem}")]
 pub struct Malformed {
     /// `Kind namespace/name`, as far as they could be read.

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::Malformed;
+use super::trace::Trace;
 
 /// An object inside a document, with its path.
 #[derive(Debug, Clone)]
@@ -17,6 +18,8 @@ pub struct Fields<'a> {
     object: &'a str,
     path: String,
     map: &'a Map<String, Value>,
+    /// Records what is read, for a snapshot. Every reader must pass the values that it uses to [`Self::read`].
+    trace: Option<&'a Trace>,
 }
 
 impl<'a> Fields<'a> {
@@ -26,9 +29,25 @@ impl<'a> Fields<'a> {
         Self::of(object, String::new(), value)
     }
 
+    /// Like [`Self::root`], but records every value that is read.
+    pub(super) fn traced(value: &'a Value, trace: &'a Trace) -> Result<Self, Malformed> {
+        Ok(Self { trace: Some(trace), ..Self::root("", value)? })
+    }
+
+    fn read(&self, value: &'a Value) -> &'a Value {
+        if let Some(trace) = self.trace {
+            trace.record(value);
+        }
+        value
+    }
+
+    fn child(&self, path: String, value: &'a Value) -> Result<Self, Malformed> {
+        Ok(Self { trace: self.trace, ..Self::of(self.object, path, self.read(value))? })
+    }
+
     fn of(object: &'a str, path: String, value: &'a Value) -> Result<Self, Malformed> {
         match value {
-            Value::Object(map) => Ok(Self { object, path, map }),
+            Value::Object(map) => Ok(Self { object, path, map, trace: None }),
             other => Err(Malformed { object: object.to_owned(), path, problem: type_mismatch(other, "an object") }),
         }
     }
@@ -42,14 +61,14 @@ impl<'a> Fields<'a> {
         Malformed { object: self.object.to_owned(), path: self.path_of(key), problem: problem.into() }
     }
 
-    /// Deserializes the entire object.
+    /// Deserializes the entire object. A snapshot does not keep what is only read this way.
     /// Fails if the object does not match the type.
     pub fn deserialize<T: Deserialize<'a>>(&self) -> Result<T, Malformed> {
         T::deserialize(self.map).map_err(|error| self.malformed("(whole object)", error.to_string()))
     }
 
     fn get(&self, key: &str) -> Option<&'a Value> {
-        self.map.get(key).filter(|value| !value.is_null())
+        self.map.get(key).map(|value| self.read(value)).filter(|value| !value.is_null())
     }
 
     fn typed<T>(
@@ -116,7 +135,7 @@ impl<'a> Fields<'a> {
 
     /// Reads an optional object.
     pub fn optional_object(&self, key: &str) -> Result<Option<Fields<'a>>, Malformed> {
-        self.get(key).map(|value| Self::of(self.object, self.path_of(key), value)).transpose()
+        self.get(key).map(|value| self.child(self.path_of(key), value)).transpose()
     }
 
     /// Reads a required object.
@@ -137,7 +156,7 @@ impl<'a> Fields<'a> {
         list.into_iter()
             .flatten()
             .enumerate()
-            .map(|(index, value)| Self::of(self.object, format!("{}[{index}]", self.path_of(key)), value))
+            .map(|(index, value)| self.child(format!("{}[{index}]", self.path_of(key)), value))
             .collect()
     }
 
@@ -147,7 +166,10 @@ impl<'a> Fields<'a> {
         list.into_iter()
             .flatten()
             .map(|value| {
-                value.as_str().map(str::to_owned).ok_or_else(|| self.malformed(key, type_mismatch(value, "a string")))
+                self.read(value)
+                    .as_str()
+                    .map(str::to_owned)
+                    .ok_or_else(|| self.malformed(key, type_mismatch(value, "a string")))
             })
             .collect()
     }
@@ -156,7 +178,7 @@ impl<'a> Fields<'a> {
     pub fn string_map(&self, key: &str) -> Result<BTreeMap<String, String>, Malformed> {
         let Some(map) = self.typed(key, "an object", Value::as_object)? else { return Ok(BTreeMap::new()) };
         map.iter()
-            .map(|(name, value)| match value.as_str() {
+            .map(|(name, value)| match self.read(value).as_str() {
                 Some(text) => Ok((name.clone(), text.to_owned())),
                 None => Err(self.malformed(&format!("{key}.{name}"), type_mismatch(value, "a string"))),
             })
@@ -165,9 +187,7 @@ impl<'a> Fields<'a> {
 
     /// The members of this object, which must all be objects, in key order.
     pub fn all_members(&self) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
-        let one = |(name, value): (&'a String, &'a Value)| {
-            Ok((name.as_str(), Self::of(self.object, self.path_of(name), value)?))
-        };
+        let one = |(name, value): (&'a String, &'a Value)| Ok((name.as_str(), self.child(self.path_of(name), value)?));
         self.map.iter().map(one).collect()
     }
 
@@ -175,9 +195,7 @@ impl<'a> Fields<'a> {
     pub fn members(&self, key: &str) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
         let Some(map) = self.typed(key, "an object", Value::as_object)? else { return Ok(Vec::new()) };
         let path = self.path_of(key);
-        map.iter()
-            .map(|(name, value)| Ok((name.as_str(), Self::of(self.object, format!("{path}.{name}"), value)?)))
-            .collect()
+        map.iter().map(|(name, value)| Ok((name.as_str(), self.child(format!("{path}.{name}"), value)?))).collect()
     }
 }
 

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::{Fields, Item, Malformed, SOURCES};
 use crate::api::SourceId;
+use crate::config::Settings;
 
 /// A kind that maint lists, with its table entry and its decoder.
 pub trait Source: Sized + Clone + Send + 'static {
@@ -61,6 +62,16 @@ pub struct SourceSpec {
 }
 
 impl SourceSpec {
+    /// Whether both sources list the same kind.
+    pub fn is_same_kind(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.group == other.group
+    }
+
+    /// The `apiVersion` of the objects.
+    pub fn api_version(&self) -> String {
+        if self.group.is_empty() { self.version.to_owned() } else { format!("{}/{}", self.group, self.version) }
+    }
+
     /// The only name that a live list selects. RBAC can then restrict the `list` permission to that name.
     pub const fn only_name(&self) -> Option<&'static [&'static str; 1]> {
         match self.id {
@@ -96,6 +107,21 @@ pub enum Namespaces {
     OfKured,
     /// The namespaces of the network agent DaemonSets, filtered by their selectors.
     OfNetworkAgents,
+}
+
+impl Namespaces {
+    /// The names of the namespaces, or `None` if the settings do not limit them.
+    pub fn names(self, settings: &Settings) -> Option<Vec<&str>> {
+        match self {
+            Self::All | Self::OnTarget | Self::Unscheduled | Self::OfKured | Self::OfNetworkAgents => None,
+            Self::These(names) => Some(names.to_vec()),
+            Self::Dns => Some(vec![&settings.coredns.namespace]),
+            Self::DnsAndDefault => Some(vec![&settings.coredns.namespace, "default"]),
+            Self::Longhorn => Some(vec![&settings.longhorn.namespace]),
+            Self::Own => Some(vec![&settings.namespace]),
+            Self::Actions => Some(vec![&settings.action.pod.namespace, &settings.kured.sentinel.namespace]),
+        }
+    }
 }
 
 /// How the observer lists a source in a live cluster.

@@ -71,8 +71,12 @@ impl Window {
         &self.description
     }
 
-    /// maint's windows that are open at the same times, to the minute. Returns `None` for a zone that maint lacks.
+    /// maint's windows that are open at the same times, to the minute. Returns `None` for a zone that maint lacks, or
+    /// a window shorter than a minute.
     pub fn to_windows(&self) -> Option<Vec<config::Window>> {
+        if (0..60).contains(&self.end.duration_since(self.start).as_secs()) {
+            return None;
+        }
         let zone: config::Zone = self.zone.iana_name().unwrap_or("UTC").parse().ok()?;
         let is_listed = |day: &Weekday| self.days.contains(&day.to_sunday_zero_offset());
         let days: Vec<config::Weekday> =

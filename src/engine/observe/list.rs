@@ -128,17 +128,9 @@ impl Failure {
 /// Returns the namespaces to list. A single `None` means the entire cluster.
 fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a str>> {
     let mut names: Vec<Option<&'a str>> = match spec.namespaces {
-        Namespaces::All | Namespaces::OnTarget | Namespaces::Unscheduled => vec![None],
         // These namespaces come from DaemonSets. See `read_selected`.
         Namespaces::OfKured | Namespaces::OfNetworkAgents => vec![],
-        Namespaces::Actions => {
-            vec![Some(&settings.action.pod.namespace), Some(&settings.kured.sentinel.namespace)]
-        }
-        Namespaces::These(names) => names.iter().copied().map(Some).collect(),
-        Namespaces::Dns => vec![Some(&settings.coredns.namespace)],
-        Namespaces::DnsAndDefault => vec![Some(&settings.coredns.namespace), Some("default")],
-        Namespaces::Longhorn => vec![Some(&settings.longhorn.namespace)],
-        Namespaces::Own => vec![Some(&settings.namespace)],
+        other => other.names(settings).map_or_else(|| vec![None], |names| names.into_iter().map(Some).collect()),
     };
     // Two settings may name the same namespace. List it only once.
     let mut seen = Vec::new();

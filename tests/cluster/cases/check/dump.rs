@@ -94,10 +94,10 @@ async fn dump_matches_live(cluster: Arc<Cluster>, home: Option<Volume>) -> Resul
 
 /// Runs the dump command from the guide verbatim and checks the resulting dump.
 pub(super) async fn check_guide_dump(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
-    let mut lines = include_str!("../../../../runbooks/guide/checking.md").lines();
+    let mut lines = include_str!("../../../../runbooks/guide/dumps.md").lines();
     let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the guide")?;
-    let kubectl = cluster.kubectl();
-    let path = format!("{}:/usr/bin:/bin", kubectl.parent().context("a folder")?.display());
+    let binary = cluster.maint_binary();
+    let path = format!("{}:/usr/bin:/bin", binary.parent().context("a folder")?.display());
     let mut command = Command::new("bash");
     command.args(["-c", line]).env("PATH", path).env("KUBECONFIG", kubeconfig).current_dir(cluster.folder());
     cluster.run_in_hub(command, MAINT).await?;
@@ -113,7 +113,7 @@ async fn guide_command(cluster: Arc<Cluster>) -> Result<()> {
     compare(&live.report, &dump.report)?;
     let lacking = check_guide_dump(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
     lacking.expect_exit(4, "block")?;
-    ensure!(lacking.text.contains("no file in the dump has kind Engine (longhorn.io)"), "{}", lacking.text);
+    ensure!(lacking.text.contains("cannot read longhorn-engines (forbidden)"), "{}", lacking.text);
     Ok(())
 }
 

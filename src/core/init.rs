@@ -1,0 +1,251 @@
+//! Proposes a configuration for a cluster, and finds what would block its runs every night.
+
+mod kured;
+mod obstacles;
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use jiff::Timestamp;
+
+use crate::api::{Finding, GateId, Moment, SourceId, Trigger, names};
+use crate::config::{Scope, Settings};
+use crate::facts::{Distribution, Facts, Node, spec_of};
+use crate::gates::{self, GateInput};
+use crate::text;
+
+pub use obstacles::{Obstacle, obstacles};
+
+/// The condition that k3s and RKE2 write on the nodes with an etcd member.
+const ETCD_CONDITION: &str = "EtcdIsVoter";
+/// The width of the comments.
+const COLUMNS: usize = 80;
+
+/// What a proposal is derived from.
+#[derive(Debug, Clone, Copy)]
+pub struct InitInput<'a> {
+    /// The [`sources`].
+    pub facts: &'a Facts,
+    /// maint's namespace.
+    pub namespace: &'a str,
+    /// The kubeconfig context, if known.
+    pub context: Option<&'a str>,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+/// A configuration file.
+#[derive(Debug, Clone)]
+pub struct Proposal {
+    /// The commented TOML. It is always valid.
+    pub text: String,
+    /// The settings that it contains.
+    pub settings: Settings,
+}
+
+/// The lists that the gates read before a run. Probes are left out, because they say nothing about the configuration.
+pub fn sources() -> BTreeSet<SourceId> {
+    let read = gates::sources_of(Moment::Start, &Settings::default());
+    read.into_iter().filter(|id| spec_of(*id).is_some()).chain([SourceId::Deployments]).collect()
+}
+
+/// Proposes a configuration in mode `observe`.
+pub fn propose(input: &InitInput<'_>) -> Proposal {
+    let nodes: Vec<&Node> = input.facts.nodes.good().collect();
+    let is_server =
+        |node: &&Node| node.is_control_plane() || node.is_etcd() || node.condition(ETCD_CONDITION).is_some();
+    let servers: Vec<&Node> = nodes.iter().copied().filter(is_server).collect();
+    let mut file = Proposal { text: String::new(), settings: Settings::default() };
+    let (distribution, size) = (distribution(input.facts, &servers), text::count(nodes.len(), "node"));
+    let title = format!(
+        "maint's configuration for {distribution} with {size} ({} in the control plane). `maint config show` prints \
+         the keys that are not set here.",
+        servers.len()
+    );
+    file.add(&title, "");
+    match input.context.and_then(cluster_name) {
+        Some(name) => {
+            file.add("The name of the cluster in notifications.", &format!("cluster_name = {}", quoted(name)))
+        }
+        None => file.add("The name of the cluster in notifications.", "# cluster_name = \"home\""),
+    }
+    if input.namespace != file.settings.namespace {
+        file.add("The namespace that maint runs in.", &format!("namespace = {}", quoted(input.namespace)));
+    }
+    file.add(
+        "In mode \"observe\", maint only reports what it would have done. Set \"auto\" to let it start reboots inside \
+         the windows.",
+        "mode = \"observe\"",
+    );
+    file.add("The number of nodes that may be rebooted in one window, one after another.", "max_nodes_per_window = 1");
+    kured::add_window(&mut file, input.facts);
+    kured::add_alerts(&mut file, input.facts);
+    if let Some(server) = servers.first() {
+        add_control_plane(&mut file, input, server, &servers);
+    }
+    add_components(&mut file, input.facts, nodes.len());
+    file.add(
+        "Where maint sends notifications. The file holds a Slack webhook URL.",
+        "# [[notify.slack]]\n# name = \"ops\"\n# url_file = \"/etc/maint/secrets/slack-url\"",
+    );
+    file
+}
+
+impl Proposal {
+    /// Appends a comment and its keys.
+    fn add(&mut self, comment: &str, keys: &str) {
+        if !self.text.is_empty() {
+            self.text.push('\n');
+        }
+        self.comment(comment);
+        self.set(keys);
+    }
+
+    /// Appends keys. If they would make the file invalid, they are commented out, with the error.
+    fn set(&mut self, keys: &str) {
+        let prefix = match Settings::parse(&format!("{}{keys}", self.text), "") {
+            Ok(settings) => {
+                self.settings = settings;
+                ""
+            }
+            Err(invalid) => {
+                let problem = invalid.errors.first().map_or("", |error| &error.message);
+                self.comment(&format!("Correct this before you use it: {problem}."));
+                "# "
+            }
+        };
+        for line in keys.lines() {
+            let _ = writeln!(self.text, "{prefix}{line}");
+        }
+    }
+
+    fn comment(&mut self, comment: &str) {
+        let mut line = "#".to_owned();
+        for word in text::sanitize(comment).split_whitespace() {
+            if line.len() > 1 && line.len() + word.len() >= COLUMNS {
+                let _ = writeln!(self.text, "{line}");
+                line.truncate(1);
+            }
+            line.extend([" ", word]);
+        }
+        let _ = writeln!(self.text, "{line}");
+    }
+}
+
+/// A TOML string on one line. JSON's escapes are valid in TOML.
+fn quoted(text: &str) -> String {
+    serde_json::Value::from(text::sanitize(text)).to_string()
+}
+
+/// The cluster's part of a context name such as `admin@home` or `arn:aws:eks:...:cluster/home`, unless it is the name
+/// that k3s or kubeadm gives to every cluster.
+fn cluster_name(context: &str) -> Option<&str> {
+    context.rsplit(['@', '/']).next().filter(|name| !["", "default", "kubernetes"].contains(name))
+}
+
+fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
+    let is_rke2 =
+        |node: &Node| node.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|one| one == "rke2");
+    match servers.first().copied().or_else(|| facts.nodes.good().next()) {
+        Some(node) if node.distribution == Distribution::K3s => "k3s",
+        Some(node) if node.distribution == Distribution::Talos => "Talos",
+        Some(node) if is_rke2(node) || node.condition(ETCD_CONDITION).is_some() => "RKE2",
+        _ if servers.is_empty() => "a managed cluster",
+        _ if facts.control_plane_pods.good().any(|pod| pod.0.is_some()) => "kubeadm",
+        _ => "Kubernetes",
+    }
+}
+
+/// Allows the loss of quorum only where it is unavoidable, never because a member is down.
+fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, servers: &[&Node]) {
+    let finding = |allow_quorum_loss: bool, external_datastore: bool| -> Option<Finding> {
+        let mut settings = Settings::default();
+        settings.control_plane.allow_quorum_loss = allow_quorum_loss;
+        settings.control_plane.external_datastore = external_datastore;
+        let scope = Scope::find(&settings, Scope::DEFAULT).ok()?;
+        gates::spec_of(GateId::ControlPlane)?.evaluate(&GateInput {
+            facts: input.facts,
+            settings: &settings,
+            target: &server.metadata.name,
+            scope: &scope,
+            strategy: scope.strategy,
+            moment: Moment::Start,
+            trigger: Trigger::Manual,
+            run: None,
+            now: input.now,
+        })
+    };
+    let by_default = finding(false, false);
+    let has_no_members = by_default != finding(false, true);
+    if servers.len() <= 2 && by_default != finding(true, false) {
+        let comment = format!(
+            "With {}, etcd has no quorum while a server reboots, so the API and maint are down until it returns. \
+             Without this key, maint never reboots a server. Remove it once there are three.",
+            text::count(servers.len(), "server")
+        );
+        file.add(&comment, "[control_plane]\nallow_quorum_loss = true");
+    } else if has_no_members && server.distribution == Distribution::K3s {
+        let comment = "No k3s server runs etcd, so the datastore is an external database.";
+        file.add(comment, "[control_plane]\nexternal_datastore = true");
+    } else if has_no_members {
+        let members: Vec<String> = servers.iter().map(|node| quoted(&node.metadata.name)).collect();
+        file.add(
+            "maint found no etcd member, so it cannot check quorum. Set one of these keys.",
+            &format!("[control_plane]\n# etcd_members = [{}]\n# external_datastore = true", members.join(", ")),
+        );
+    }
+}
+
+/// Adds the namespaces of DNS and Longhorn if they are not the usual ones, and the keys for a single node.
+fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
+    let (label, value) = names::LABEL_DNS;
+    let dns_pods =
+        facts.target_pods.good().filter(|pod| pod.metadata.labels.get(label).is_some_and(|one| one == value));
+    let dns = elsewhere(dns_pods.map(|pod| &pod.metadata.namespace), &file.settings.coredns.namespace);
+    if nodes == 1 {
+        let keys = format!("[coredns]\nmin_replicas = 1\nmin_nodes = 1\n{}", dns.unwrap_or_default());
+        file.add("With one node, DNS is down during a reboot.", &keys);
+        file.add("With one node, maint drains the node that it runs on.", "[run]\nallow_self = true");
+    } else if let Some(key) = dns {
+        file.add("The namespace of the cluster's DNS.", &format!("[coredns]\n{key}"));
+    }
+    let managers = facts.daemon_sets.good().filter(|set| set.metadata.name == "longhorn-manager");
+    if let Some(key) = elsewhere(managers.map(|set| &set.metadata.namespace), &file.settings.longhorn.namespace) {
+        file.add("The namespace of Longhorn.", &format!("[longhorn]\n{key}"));
+    }
+}
+
+/// The `namespace` key for a component that was found, but not in its usual namespace.
+fn elsewhere<'a>(found: impl Iterator<Item = &'a String>, usual: &str) -> Option<String> {
+    let found: BTreeSet<&str> = found.map(String::as_str).collect();
+    found.first().filter(|_| !found.contains(usual)).map(|name| format!("namespace = {}", quoted(name)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_the_cluster_after_its_context() {
+        let rows = [
+            ("home", Some("home")),
+            ("admin@prod", Some("prod")),
+            ("arn:aws:eks:eu-west-1:1:cluster/shop", Some("shop")),
+            ("default", None),
+            ("kubernetes-admin@kubernetes", None),
+        ];
+        for (context, expected) in rows {
+            assert_eq!(cluster_name(context), expected);
+        }
+    }
+
+    #[test]
+    fn text_from_the_cluster_cannot_add_keys() {
+        let mut file = Proposal { text: String::new(), settings: Settings::default() };
+        file.add("a\nmode = 'auto'", &format!("cluster_name = {}", quoted("a\"\nmode = 'auto'\u{7f}")));
+        file.add("invalid", "max_nodes_per_window = 0");
+        let parsed = Settings::parse(&file.text, "f").expect("valid");
+        assert_eq!(Settings { cluster_name: None, ..parsed }, Settings::default(), "{}", file.text);
+        assert!(file.text.ends_with("\n# max_nodes_per_window = 0\n"), "{}", file.text);
+    }
+}

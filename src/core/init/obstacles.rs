@@ -1,0 +1,96 @@
+//! Finds the problems that block runs and that waiting is not certain to resolve.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+use super::kured::{NODE, all_flags};
+use crate::api::{Finding, Moment, Reason, SelfResolving, Status, Trigger, names};
+use crate::config::{Scope, Settings};
+use crate::facts::Facts;
+use crate::gates::BatchEvaluation;
+use crate::kured::lint_flags;
+
+/// A problem that blocks runs, and its fix.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Obstacle {
+    /// `block`, or `unknown` if a gate could not be evaluated.
+    pub status: Status,
+    /// The reason, which has a runbook.
+    pub reason: Reason,
+    /// The nodes that it blocks, or empty for all.
+    pub nodes: Vec<String>,
+    /// The problem of the first of these nodes.
+    pub message: String,
+    /// A command, or what is needed.
+    pub fix: String,
+}
+
+/// Evaluates the gates for every node with these settings.
+pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
+    let Ok(scope) = Scope::find(settings, Scope::DEFAULT) else { return Vec::new() };
+    let nodes: Vec<String> = facts.nodes.good().map(|node| node.metadata.name.clone()).collect();
+    // A manual run has the same gates, except for the window and the mode.
+    let evaluation = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Manual, now };
+    let findings = evaluation.findings(facts, &nodes);
+    let mut found = of_kured(facts, settings, now);
+    // kured's own window is closed by day, and open in the proposed one.
+    let covered: BTreeSet<Reason> = found.iter().map(|one| one.reason).chain([Reason::KuredWindowTooNarrow]).collect();
+    let persists = |finding: &&Finding| {
+        let is_passing = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
+        finding.blocks() && !is_passing && !covered.contains(&finding.reason)
+    };
+    let scale_dns = scale_dns(facts, settings);
+    for (node, findings) in nodes.iter().zip(&findings) {
+        for finding in findings.iter().filter(persists) {
+            let Finding { status, reason, .. } = *finding;
+            let is_dns = matches!(
+                reason,
+                Reason::CoreDNSReplicasInsufficient | Reason::CoreDNSReplicasColocated | Reason::CoreDNSOnlyOnTarget
+            );
+            let command = scale_dns.clone().filter(|_| is_dns);
+            let is_same = |one: &&mut Obstacle| one.reason == reason || Some(&one.fix) == command.as_ref();
+            match found.iter_mut().find(is_same) {
+                Some(known) if known.nodes.last() == Some(node) => {}
+                Some(known) => known.nodes.push(node.clone()),
+                None => {
+                    let needs = finding.outlook.as_ref().map(|outlook| outlook.needs.clone());
+                    let (fix, message) = (command.or(needs).unwrap_or_default(), finding.message.clone());
+                    found.push(Obstacle { status, reason, nodes: vec![node.clone()], message, fix });
+                }
+            }
+        }
+    }
+    for obstacle in found.iter_mut().filter(|obstacle| obstacle.nodes.len() == nodes.len()) {
+        obstacle.nodes.clear();
+    }
+    found
+}
+
+/// The problems of kured's flags, one by one. Its gate would report only the worst.
+fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
+    let issues: BTreeSet<_> = all_flags(facts).flat_map(|flags| lint_flags(&flags, NODE, settings, now)).collect();
+    let blocking =
+        issues.into_iter().filter(|one| one.status >= Status::Unknown && one.reason != Reason::KuredWindowTooNarrow);
+    let obstacles = blocking.map(|issue| {
+        let field = issue.flag.map_or_else(|| format!("kured's {}", issue.field()), crate::kured::Flag::describe);
+        Obstacle {
+            status: issue.status,
+            reason: issue.reason,
+            nodes: Vec::new(),
+            message: crate::text::redact_urls(&format!("kured {}", issue.description)),
+            fix: format!("set {field} to {}", issue.expected),
+        }
+    });
+    obstacles.collect()
+}
+
+/// The command that adds DNS replicas, if the Deployment asks for too few. k3s starts with one.
+fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
+    let (label, value) = names::LABEL_DNS;
+    let dns = facts.deployments.good().find(|one| one.pod_labels.get(label).is_some_and(|found| found == value))?;
+    let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
+    (dns.replicas < i64::from(replicas))
+        .then(|| format!("kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name))
+}

@@ -1,0 +1,149 @@
+//! Removes secrets from the objects of a snapshot.
+//!
+//! An object first loses every field that no decoder reads. Some decoders read a free-form field as a whole, such as
+//! annotations or a container's arguments. Of these fields, only the parts named here remain.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::api::names;
+use crate::facts::{
+    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Pod, Source, SourceSpec, fields_read,
+};
+use crate::kured;
+use crate::text::{REDACTED, redact_urls};
+
+/// The annotations that decoders read in addition to [`Metadata::RETAINED_ANNOTATIONS`].
+const ANNOTATIONS: [&str; 3] = [Pod::MIRROR_ANNOTATION, "cnpg.io/fencedInstances", "cnpg.io/hibernation"];
+/// maint's ConfigMaps.
+const CONFIG_MAPS: [&str; 2] = [names::CONTROL_CONFIG_MAP, names::STATE_CONFIG_MAP];
+/// The variable with the API server's address, which the `network-agent` gate reads.
+const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
+/// The parts of arguments and variables by which the `replacements` gate recognizes a CSI plugin.
+const CSI_MARKS: [&str; 2] = ["kubelet-registration-path", "/plugins_registry"];
+
+/// Reduces an object from a list of the API. DaemonSets and ConfigMaps depend on other objects and on the settings, so
+/// [`super::Snapshot::items`] finishes them.
+pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
+    let mut saved = Some(fields_read(spec, object)).filter(Value::is_object).unwrap_or_else(|| json!({}));
+    saved["apiVersion"] = json!(spec.api_version());
+    saved["kind"] = json!(spec.kind);
+    if spec.is_same_kind(&Pod::SPEC) {
+        containers(saved.get_mut("spec"), |_| Container::default());
+        // A termination message can be the end of the container's log.
+        for list in ["/status/containerStatuses", "/status/initContainerStatuses"] {
+            for status in entries(saved.pointer_mut(list)) {
+                remove(status.pointer_mut("/state/terminated"), "message");
+                remove(status.pointer_mut("/lastState/terminated"), "message");
+            }
+        }
+    }
+    if !spec.is_same_kind(&DaemonSet::SPEC) {
+        annotations(&mut saved, &BTreeSet::new());
+    }
+    if !spec.is_same_kind(&ConfigMap::SPEC) {
+        urls(&mut saved);
+    }
+    saved
+}
+
+/// Keeps kured's locks and flags, and what identifies network agents and the CSI plugins of these volumes.
+pub(super) fn daemon_sets(all: &mut [Value], volumes: &[Value]) {
+    let decoded: Vec<Item<DaemonSet>> = all.iter().map(DaemonSet::item).collect();
+    let good = decoded.iter().filter_map(|item| if let Item::Good(set) = item { Some(set) } else { None });
+    let (locks, _) = kured::lock_annotations(&good.collect::<Vec<_>>());
+    let locks: BTreeSet<String> = locks.into_iter().map(|(_, key)| key).collect();
+    let drivers: BTreeSet<&str> = volumes.iter().filter_map(|one| one.pointer("/spec/csi/driver")?.as_str()).collect();
+    for set in all {
+        annotations(set, &locks);
+        containers(set.pointer_mut("/spec/template/spec"), |container| {
+            let values = container.env.iter().filter_map(|(_, value)| value.as_ref());
+            let texts: Vec<&String> = container.args.iter().chain(values).collect();
+            let marks = CSI_MARKS.into_iter().filter(|mark| texts.iter().any(|text| text.contains(mark)));
+            let named = texts.iter().flat_map(|text| text.split(['/', '='])).filter(|part| drivers.contains(part));
+            let args = named.map(str::to_owned).chain(marks.map(str::to_owned)).collect();
+            let env = container.env.iter().filter(|(name, _)| name == API_HOST).cloned().collect();
+            Container { args, env, ..Container::default() }
+        });
+    }
+}
+
+/// Returns maint's own ConfigMaps, and Cilium's with only its IPAM mode.
+pub(super) fn config_map(mut map: Value, namespace: &str) -> Option<Value> {
+    let name = map.pointer("/metadata/name")?.as_str()?;
+    if name == CiliumConfig::NAME {
+        if let Some(data) = map.get_mut("data").and_then(Value::as_object_mut) {
+            data.retain(|key, _| key == "ipam");
+        }
+        return Some(map);
+    }
+    (CONFIG_MAPS.contains(&name) && map["metadata"]["namespace"] == namespace).then_some(map)
+}
+
+/// Removes the credentials and the query from every URL in a document.
+pub(super) fn urls(value: &mut Value) {
+    match value {
+        Value::String(text) if text.contains("://") => *text = redact_urls(text),
+        Value::Array(list) => list.iter_mut().for_each(urls),
+        Value::Object(map) => map.values_mut().for_each(urls),
+        _ => {}
+    }
+}
+
+fn annotations(object: &mut Value, also: &BTreeSet<String>) {
+    let Some(all) = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) else { return };
+    all.retain(|key, _| {
+        let is_retained = Metadata::RETAINED_ANNOTATIONS.iter().any(|prefix| key.starts_with(prefix));
+        is_retained || ANNOTATIONS.contains(&key.as_str()) || also.contains(key)
+    });
+}
+
+/// Replaces the command, arguments and variables of each container. `other` returns those of a container that does not
+/// run kured.
+fn containers(spec: Option<&mut Value>, other: impl Fn(&Container) -> Container) {
+    let Some(spec) = spec else { return };
+    let decoded = Fields::root("", spec).and_then(|fields| Container::list(&fields)).unwrap_or_default();
+    let kured = kured::container_of(&decoded);
+    for (index, saved) in entries(spec.get_mut("containers")).enumerate() {
+        let (Some(container), Some(saved)) = (decoded.get(index), saved.as_object_mut()) else {
+            // The containers are malformed and must stay so.
+            blank(saved);
+            continue;
+        };
+        let kept = if kured == Some(container) { kured::redacted(container) } else { other(container) };
+        let variable = |(name, value): &(String, Option<String>)| match value {
+            Some(value) => json!({"name": name, "value": value}),
+            None if container.node_name_env.contains(name) => {
+                json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}})
+            }
+            None => json!({"name": name, "valueFrom": {}}),
+        };
+        let env: Value = kept.env.iter().map(variable).collect();
+        saved.extend(
+            [("command", json!(kept.command)), ("args", json!(kept.args)), ("env", env)]
+                .map(|(key, list)| (key.to_owned(), list)),
+        );
+        saved.retain(|_, value| value.as_array().is_none_or(|list| !list.is_empty()));
+    }
+}
+
+/// Replaces every string.
+fn blank(value: &mut Value) {
+    match value {
+        Value::String(text) => REDACTED.clone_into(text),
+        Value::Array(list) => list.iter_mut().for_each(blank),
+        Value::Object(map) => map.values_mut().for_each(blank),
+        _ => {}
+    }
+}
+
+fn entries(list: Option<&mut Value>) -> impl Iterator<Item = &mut Value> {
+    list.and_then(Value::as_array_mut).into_iter().flatten()
+}
+
+fn remove(object: Option<&mut Value>, key: &str) {
+    if let Some(object) = object.and_then(Value::as_object_mut) {
+        object.remove(key);
+    }
+}

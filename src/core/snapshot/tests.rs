@@ -1,0 +1,97 @@
+//! Tests what a snapshot keeps. `tests/it/fixtures/snapshot.rs` compares the findings of all fixtures.
+
+use super::*;
+use crate::facts::Pod;
+
+const SECRET: &str = "hunter2";
+
+/// The items of a snapshot of these objects, without its description.
+fn saved(objects: &[Value]) -> Vec<Value> {
+    let (settings, at) = (Settings::default(), Timestamp::UNIX_EPOCH);
+    let read = |list: ListPlan| {
+        let of_kind = objects.iter().filter(|object| object["kind"] == list.spec.kind);
+        let value = of_kind.map(|object| reduced(&list.spec, object).to_string()).collect();
+        (list, Observation::Known { value, at })
+    };
+    let lists: Vec<SavedList> = plan(&Facts::default(), &settings).into_iter().map(read).collect();
+    let items = Snapshot::new(Facts::default(), &lists, &settings, None, at).items(lists).expect("JSON");
+    items[1..].iter().map(|item| serde_json::from_str(item).expect("JSON")).collect()
+}
+
+fn metadata(name: &str) -> Value {
+    json!({"name": name, "namespace": "maint", "annotations": {
+        "kubectl.kubernetes.io/last-applied-configuration": SECRET, "example.com/token": SECRET,
+        "example.com/lock": "held", "maint.dev/exempt": "scratch"}})
+}
+
+fn pod_spec() -> Value {
+    let app = json!({"name": "app", "image": "app:1", "command": ["run", SECRET],
+        "args": [format!("--password={SECRET}"), format!("--endpoint=/{SECRET}/plugins/disk.example.com/csi.sock")],
+        "env": [{"name": "PASSWORD", "value": SECRET}, {"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.0.1"}],
+        "livenessProbe": {"httpGet": {"httpHeaders": [{"name": "Authorization", "value": SECRET}]}},
+        "lifecycle": {"preStop": {"exec": {"command": [SECRET]}}}});
+    let kured = json!({"name": "kured", "image": "kured:1.23.0", "args": [
+        format!("--notify-url=slack://{SECRET}"), "--lock-annotation=example.com/lock",
+        format!("--prometheus-url=https://me:{SECRET}@prometheus:9090/?token={SECRET}")]});
+    json!({"containers": [app, kured], "initContainers": [app],
+        "volumes": [{"name": "v", "flexVolume": {"options": {"password": SECRET}}}]})
+}
+
+#[test]
+fn no_secret_is_saved() {
+    let ended = json!({"terminated": {"exitCode": 1, "reason": "Error", "message": SECRET}});
+    let status = json!({"containerStatuses": [{"name": "app", "restartCount": 1, "state": ended, "lastState": ended}]});
+    let mut malformed = pod_spec();
+    malformed["containers"][1]["env"] = json!([{"value": SECRET}]);
+    let template = json!({"template": {"spec": pod_spec()}});
+    let map = |name: &str, data: Value| json!({"kind": "ConfigMap", "metadata": metadata(name), "data": data});
+    let items = saved(&[
+        json!({"kind": "Pod", "metadata": metadata("a"), "spec": pod_spec(), "status": status}),
+        json!({"kind": "Pod", "metadata": metadata("b"), "spec": malformed, "status": {}}),
+        json!({"kind": "DaemonSet", "metadata": metadata("c"), "spec": template,
+            "status": {"desiredNumberScheduled": 1, "numberReady": 1}}),
+        json!({"kind": "Deployment", "metadata": metadata("d"), "spec": template, "status": {}}),
+        json!({"kind": "Job", "metadata": metadata("e"), "spec": template, "status": {"conditions": [
+            {"type": "Failed", "status": "True", "message": format!("cannot clone 'https://{SECRET}@git.example/a'")}]}}),
+        json!({"kind": "PersistentVolume", "metadata": metadata("f"),
+            "spec": {"csi": {"driver": "disk.example.com", "volumeAttributes": {"key": SECRET}}}}),
+        map("other", json!({"password": SECRET})),
+        map("cilium-config", json!({"ipam": "kubernetes", "password": SECRET})),
+        map("maint-control", json!({"halt": "{}"})),
+    ]);
+    assert!(!json!(items).to_string().contains(SECRET), "{items:#?}");
+    let named = |name: &str| items.iter().find(|item| item["metadata"]["name"] == name).expect(name);
+    assert_eq!(
+        named("c")["metadata"]["annotations"],
+        json!({"example.com/lock": "held", "maint.dev/exempt": "scratch"})
+    );
+    let containers = &named("c")["spec"]["template"]["spec"]["containers"];
+    assert_eq!(containers[0]["args"], json!(["disk.example.com"]));
+    assert_eq!(containers[0]["env"], json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.0.1"}]));
+    assert_eq!(containers[1]["args"][2], "--prometheus-url=https://REDACTED@prometheus:9090/?REDACTED");
+    assert_eq!(named("cilium-config")["data"], json!({"ipam": "kubernetes"}));
+    assert_eq!(named("maint-control")["data"], json!({"halt": "{}"}));
+    assert_eq!(items.len(), 8);
+}
+
+#[test]
+fn a_malformed_object_keeps_its_error() {
+    for (spec, status) in [(json!(null), json!({})), (json!({"priority": "high"}), json!({})), (json!({}), json!([1]))]
+    {
+        let pod = json!({"metadata": {"name": "a", "namespace": "b"}, "spec": spec, "status": status});
+        assert!(matches!(Pod::item(&pod), crate::facts::Item::Malformed(_)));
+        assert_eq!(Pod::item(&reduced(&Pod::SPEC, &pod)), Pod::item(&pod));
+    }
+}
+
+#[test]
+fn each_kind_is_listed_once_and_only_where_a_source_reads_it() {
+    let lists = plan(&Facts::default(), &Settings::default());
+    let namespaces =
+        |name: &str| lists.iter().find(|list| list_name(&list.spec) == name).map(|list| list.namespaces.join(","));
+    assert_eq!(namespaces("pods").as_deref(), Some(""));
+    assert_eq!(namespaces("configmaps").as_deref(), Some("maint"));
+    assert_eq!(namespaces("volumes.longhorn.io").as_deref(), Some("longhorn-system"));
+    assert_eq!(namespaces("configmaps/cilium-config"), None);
+    assert_eq!(lists.last().map(|list| list.spec.kind), Some("Lease"));
+}

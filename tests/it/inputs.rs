@@ -1,0 +1,89 @@
+//! Tests that the shipped dump gives the same result in every form in which people save a cluster.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::support::{DUMP, Run, copied_dump, folder, maint};
+use crate::tidy::{files, read_text};
+
+const LOG: &str = "==== START logs for container a of pod b/c ====\n\
+    {\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"logged\"}}\nlevel: info: started\n\
+    ==== END logs for container a of pod b/c ====\n";
+
+fn objects() -> Vec<Value> {
+    let lists =
+        files(DUMP, "").into_iter().map(|path| serde_saphyr::from_str::<Value>(&read_text(&path)).expect("a list"));
+    lists.flat_map(|list| list["items"].as_array().cloned().unwrap_or_default()).collect()
+}
+
+/// One typed list per kind, as `kubectl get --raw` prints them.
+fn raw_lists() -> Vec<String> {
+    let key = |api_version: &str, kind: &str| (api_version.to_owned(), kind.to_owned());
+    let mut kinds: BTreeMap<_, Vec<Value>> =
+        maint_core::facts::SOURCES.iter().map(|spec| (key(&spec.api_version(), spec.kind), Vec::new())).collect();
+    for mut object in objects() {
+        let mut take = |name: &str| object.as_object_mut().and_then(|all| all.remove(name)).expect(name);
+        let (api_version, kind) = (take("apiVersion"), take("kind"));
+        let kind = key(api_version.as_str().expect("a version"), kind.as_str().expect("a kind"));
+        kinds.entry(kind).or_default().push(object);
+    }
+    let list = |((api_version, kind), items): ((String, String), Vec<Value>)| {
+        json!({"apiVersion": api_version, "kind": format!("{kind}List"), "items": items}).to_string()
+    };
+    kinds.into_iter().map(list).collect()
+}
+
+/// The verdict on each node.
+fn verdicts(run: &Run) -> String {
+    assert_eq!(run.code, 3, "{run}");
+    run.stdout.lines().next().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn every_form_of_a_dump_has_the_same_verdicts() {
+    let expected = verdicts(&maint(&["check", "--from", DUMP]));
+    let (raw, mixed) = (raw_lists(), json!({"apiVersion": "v1", "kind": "List", "items": objects()}).to_string());
+    let utf16 = format!("\u{feff}{}", raw.join("\r\n")).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let not_found = "\nError from server (NotFound): the server could not find the requested resource\n";
+    let rows: [(&str, Vec<u8>, &str); 5] = [
+        ("raw lists", raw.concat().into_bytes(), ""),
+        ("a mixed List", mixed.into_bytes(), ""),
+        ("UTF-16", utf16, ""),
+        ("cluster-info dump", raw.join(&format!("\n{LOG}")).into_bytes(), "DUMP/dump:2: a container's log (and "),
+        ("with stderr", raw.join(not_found).into_bytes(), "DUMP/dump:2: a kubectl message: Error from server"),
+    ];
+    for (name, bytes, note) in rows {
+        let (_folder, path) = folder(&[]);
+        std::fs::write(format!("{path}/dump"), bytes).expect("written");
+        let run = maint(&["check", "--complete", "--from", &format!("{path}/dump")]).without(&path);
+        assert_eq!(verdicts(&run), expected, "{name}: {run}");
+        assert_eq!(run.stderr.contains(&format!("note: skipped {note}")), !note.is_empty(), "{name}: {run}");
+    }
+
+    let (_folder, bundle) = copied_dump();
+    std::fs::create_dir_all(bundle.join("default/web")).expect("made");
+    std::fs::write(bundle.join("default/web/logs.txt"), LOG).expect("written");
+    let run = maint(&["check", "--from", &bundle.display().to_string()]);
+    assert!(verdicts(&run) == expected && run.stderr.contains("default/web/logs.txt: a log\n"), "{run}");
+}
+
+#[test]
+fn reads_a_dump_and_a_configuration_from_pipes() {
+    let (_folder, path) = folder(&[("dump", &raw_lists().concat())]);
+    let script = r#"cat "$1/dump" | "$0" init --from - | "$0" config check -"#;
+    let output = Command::new("sh").args(["-c", script, env!("CARGO_BIN_EXE_maint"), &path]).output().expect("it runs");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "- is valid\n", "{output:?}");
+    let problems = String::from_utf8_lossy(&output.stderr);
+    assert!(problems.contains("LonghornLastReplicaOnTarget (worker1)"), "{problems}");
+}
+
+#[test]
+fn init_prints_a_configuration_and_its_obstacles() {
+    crate::support::assert_run!("init", maint(&["init", "--from", DUMP]));
+    let run = maint(&["init", "--from", DUMP, "-o", "json"]);
+    let document: Value = serde_json::from_str(&run.stdout).expect("one document");
+    assert_eq!(document["obstacles"][0]["nodes"], json!(["worker1"]), "{run}");
+    assert!(document["config"].as_str().is_some_and(|text| text.contains("for k3s with 3 nodes")), "{run}");
+}

@@ -1,0 +1,72 @@
+//! Tests that `maint snapshot` of a simulated cluster gives the verdicts of that cluster.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use crate::demo::Served;
+use crate::support::{Run, folder, maint};
+
+/// Each finding of each node, without what depends on the time.
+fn findings(run: &Run) -> Vec<String> {
+    let report: Value = serde_json::from_str(&run.stdout).unwrap_or_else(|_| panic!("{run}"));
+    let list = |value: &Value| value.as_array().cloned().unwrap_or_else(|| panic!("{run}"));
+    let describe = |node: &Value| {
+        let line = |one: &Value| format!("{} {} {} {}", node["name"], one["id"], one["status"], one["reason"]);
+        list(&node["findings"]).iter().map(line).collect::<Vec<_>>()
+    };
+    list(&report["nodes"]).iter().flat_map(describe).collect()
+}
+
+/// Serves a scenario to its end, and compares the cluster with its snapshot. `expected` is part of one finding.
+fn compare(scenario: &str, expected: &str) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
+    command.args(["demo", "--speed", "100000", "--serve", "--scenario", scenario]).stdout(Stdio::piped());
+    let (_folder, path) = folder(&[]);
+    let mut served = Served(command.env("TMPDIR", &path).spawn().expect("the demo runs"));
+    let mut lines = BufReader::new(served.0.stdout.take().expect("its output")).lines().map(|line| line.expect("text"));
+    let kubeconfig = lines.find_map(|line| Some(line.split_once("KUBECONFIG=")?.1.split(' ').next()?.to_owned()));
+    let live = ["--kubeconfig", &kubeconfig.expect("it says where the kubeconfig is")];
+    lines.find(|line| line.contains("Press Ctrl-C to stop")).expect("it keeps serving after the scenario");
+
+    let taken = maint(&[&["snapshot"][..], &live].concat());
+    assert_eq!(taken.code, 0, "{taken}");
+    let file = format!("{path}/dump.json");
+    std::fs::write(&file, &taken.stdout).expect("written");
+    let saved = ["--from", file.as_str()];
+    let both = |args: &[&str]| {
+        let (live, saved) = (maint(&[args, &live].concat()), maint(&[args, &saved].concat()));
+        assert_eq!(live.code, saved.code, "{live}\n{saved}");
+        (live, saved)
+    };
+    for args in [&["check", "-o", "json"][..], &["check", "n2", "--manual", "-o", "json"]] {
+        let (live, saved) = both(args);
+        assert_eq!(findings(&live), findings(&saved));
+        assert!(findings(&saved).iter().any(|line| line.contains(expected)), "{saved}");
+        // Neither run has a file, so the window and the probes come from the snapshot.
+        assert!(saved.stdout.contains(r#""origin": "cluster""#), "{saved}");
+        assert!(findings(&saved).iter().any(|line| line.contains(r#""kubelet-reachability" "pass""#)), "{saved}");
+    }
+    both(&["lock", "show"]);
+    let (of_live, of_saved) = both(&["init"]);
+    assert_eq!(of_live.stdout, of_saved.stdout);
+
+    let elsewhere = maint(&[&["check", "n2", "--manual", "-n", "other"][..], &saved].concat());
+    assert!(elsewhere.stdout.contains("the snapshot has configmaps only from maint"), "{elsewhere}");
+}
+
+#[test]
+fn with_the_last_replica_of_a_volume() {
+    compare("last-copy", "LonghornLastReplicaOnTarget");
+}
+
+#[test]
+fn with_an_orphaned_lock() {
+    compare("orphaned-lock", "KuredLockHeld");
+}
+
+#[test]
+fn with_a_rebuilding_volume() {
+    compare("rebuild-all-night", "LonghornVolumeRebuilding");
+}
