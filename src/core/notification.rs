@@ -10,7 +10,6 @@ use jiff::Timestamp;
 
 use crate::api::record::{Content, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
-pub(crate) use crate::config::Severity;
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
 use crate::text::{duration, sanitize, shorten};
