@@ -257,6 +257,7 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
         }
     };
     entry.last_error = crate::text::shorten(&error, ERROR_CHARACTERS);
+    pending.last_error.clone_from(&entry.last_error);
     entry.pending.push(pending);
 }
 

@@ -92,6 +92,9 @@ pub struct PendingDelivery {
     /// Earliest time of the next attempt. Empty if maint has given up.
     #[serde(default, skip_serializing_if = "Time::is_empty")]
     pub next_attempt_at: Time,
+    /// The last error of this receiver, with secrets removed.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub last_error: String,
     /// maint no longer retries the delivery.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub given_up: bool,

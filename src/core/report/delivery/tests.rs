@@ -143,6 +143,8 @@ fn attempts_are_recorded() {
             "{name}"
         );
     }
+    let both = marked(entry("1", 0), &[("team", failed(), 0), ("other", refused(), 0)]);
+    assert_eq!(both.pending[0].last_error, "team: status 503");
     let long = Attempt::Refused { error: "x".repeat(5_000) };
     assert_eq!(marked(entry("1", 0), &[("team", long, 0)]).last_error.chars().count(), 200);
 }
