@@ -141,7 +141,6 @@ fn subcommands_work_on_the_served_cluster() {
         (&["lock", "show"], 0, "FREE"),
         (&["hold", "n1", "--reason", "mine"], 0, "n1"),
         (&["release", "n1"], 0, "n1"),
-        (&["notify", "test"], 0, "mail  webhook  delivered"),
         (&["halt", "--reason", "wait"], 0, ""),
         (&["unhalt"], 0, ""),
     ];

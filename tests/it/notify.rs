@@ -1,4 +1,4 @@
-//! Tests `maint notify test` and the validation of receivers. The demo's test has a leader that responds.
+//! Tests `maint notify test` and the validation of receivers. The simulator and the real nodes have a leader that responds.
 
 use crate::api::{Api, CONFIG_MAPS};
 use crate::support::{folder, maint};

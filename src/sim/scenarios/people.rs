@@ -124,6 +124,14 @@ impl<'a> Person<'a> {
         self.calls.call(http::Method::DELETE, path, BodyFormat::Json, json!({})).await.is_ok()
     }
 
+    /// Acts like `maint notify test`, without waiting for the result.
+    pub async fn request_notify_test(&self, id: &str) {
+        let request = json!({"id": id, "by": self.name, "at": Time::from(self.sim.cluster.clock().now())});
+        while self.requests.set_control(maint_core::api::names::NOTIFY_TEST_KEY, Some(&request)).await.is_err() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
     /// Sets or clears the halt.
     pub async fn set_halt(&self, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
+use maint_core::config::ReceiverKind;
 use maint_core::report::delivery::{Attempt, message_to_edit};
 use maint_core::text::{FNV_OFFSET, fnv1a};
 use maint_engine::controller::{RebootRequests, Records};
@@ -107,6 +108,10 @@ impl FakeReceiver {
 impl NotificationSender for FakeReceiver {
     fn name(&self) -> &'static str {
         "slack"
+    }
+
+    fn kind(&self) -> ReceiverKind {
+        ReceiverKind::Slack
     }
 
     fn post<'a>(&'a self, notification: &'a Notification, _: Timestamp) -> BoxFuture<'a, Attempt> {

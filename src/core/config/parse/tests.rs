@@ -121,7 +121,7 @@ url = \"https://x\"
         "maint.toml:8:1: missing field `zone`",
         "maint.toml:14:8: `windows[2].days` is empty, so the window would never open",
         "maint.toml:16:1: unknown key `durtion`",
-        "maint.toml:21:1: unknown key `url`",
+        "maint.toml:21:7: `notify.slack[0].url` is a secret",
     ];
     let got = lines(text);
     for line in expected {

@@ -1,5 +1,6 @@
 //! ntfy topics.
 
+use maint_core::api::MessageKind;
 use maint_core::config::Severity;
 use maint_core::report::delivery::{Attempt, is_resolved, rings, urgency, verbatim};
 
@@ -19,6 +20,7 @@ impl Provider for Ntfy {
             Severity::Critical => "5",
             Severity::Warning if rings(entry) => "4",
             Severity::Warning => "3",
+            Severity::Info if entry.kind == MessageKind::Test.as_str() => "3",
             Severity::Info => "2",
         };
         // Unlike a header, a query parameter can contain any character.

@@ -4,7 +4,7 @@ use maint_core::config::Settings;
 use maint_core::report::delivery::{Attempt, Layout, Origin, fit, layout, verbatim};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
-use secrecy::ExposeSecret as _;
+use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
 use super::signature::{sign, webhook_id};
@@ -19,7 +19,7 @@ pub(super) struct Webhook;
 impl Provider for Webhook {
     fn request(&self, context: &Context<'_>) -> Result<Option<Request>, String> {
         let Context { secrets, notification, origin, layout, .. } = context;
-        let from_file = secrets.template.as_ref().map(|template| template.expose_secret());
+        let from_file = secrets.template.as_ref().map(ExposeSecret::expose_secret);
         let body = match from_file.or(context.settings.template.as_deref()) {
             Some(source) => template::render(source, &variables(notification, origin, layout))?,
             None => event(notification, origin, layout).to_string(),

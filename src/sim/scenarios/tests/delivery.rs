@@ -49,7 +49,7 @@ fn a_crash_at_any_step_of_a_delivery_loses_nothing() {
         let result = run(&Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS });
         assert_eq!(delivered(&result), expected, "{seconds}s into attempt {attempt}");
         let outbox = result.record().and_then(|record| record.status).expect("a status").outbox;
-        assert_eq!(outbox[0].message_ids["mail"], outbox[1].message_ids["mail"], "the next leader edits the message");
+        assert_eq!(outbox[0].message_ids["slack"], outbox[1].message_ids["slack"], "the next leader edits the message");
     }
 }
 
@@ -83,4 +83,27 @@ fn the_next_leader_delivers_for_a_finished_run() {
     }
     let result = run(&Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS });
     assert_eq!(delivered(&result), ["0/started", "1/finished"]);
+}
+
+#[test]
+fn a_test_is_sent_once_and_its_result_is_published() {
+    async fn script(sim: &Simulation) {
+        let person = Person::new(sim, "person");
+        for (id, error) in [("a", Value::Null), ("b", Value::from("***: connection refused"))] {
+            sim.mail.set_down(!error.is_null());
+            person.request_notify_test(id).await;
+            sleep(Duration::from_secs(80)).await;
+            let state = sim.object(&ObjectKey::new("", "configmaps", "maint", "maint-state")).expect("the state");
+            let read =
+                |key: &str| serde_json::from_str::<Value>(state["data"][key].as_str().expect(key)).expect("JSON");
+            let result = read("notify-test");
+            assert_eq!((&result["id"], &result["receivers"][0]["error"]), (&Value::from(id), &error));
+            assert_eq!(read("receivers"), serde_json::json!([{"name": "slack", "kind": "slack"}]));
+        }
+        sim.mail.set_down(false);
+        kill_leader(sim);
+        person.request("reboot", "pod", false).await;
+    }
+    let result = run(&Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS });
+    assert_eq!(delivered(&result), ["0/test", "0/started", "1/finished"]);
 }
