@@ -39,7 +39,7 @@ impl Explain {
                 let gates: Vec<Value> = GATES.iter().map(describe).chain(own).collect();
                 (list() + &custom::list(&settings), json!({"kind": "GateList", "gates": gates}))
             }
-            Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) => {
+            Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) && find(name).is_err() => {
                 custom::explain(name, &common.installation_if_reachable().await?.settings)?
             }
             Some(name) => match find(name)? {

@@ -10,6 +10,7 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
+pub use maint_core::text::quoted;
 use maint_engine::observe::custom::queries;
 use maint_engine::ports::Wanted;
 
@@ -149,27 +150,4 @@ impl Input {
 #[expect(clippy::disallowed_methods, reason = "only the timestamp of a report; no decision depends on it")]
 pub fn machine_clock() -> Timestamp {
     Timestamp::now()
-}
-
-/// Quotes an argument for a shell.
-pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@+,".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quotes_shell_arguments() {
-        let rows = [("worker2", "worker2"), ("a b", "'a b'"), ("it's", "'it'\\''s'"), ("", "''"), ("$x", "'$x'")];
-        for (word, expected) in rows {
-            assert_eq!(quoted(word), expected);
-        }
-    }
 }

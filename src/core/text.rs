@@ -192,6 +192,14 @@ mod tests {
     }
 
     #[test]
+    fn quotes_shell_arguments() {
+        let rows = [("worker2", "worker2"), ("a b", "'a b'"), ("it's", "'it'\\''s'"), ("", "''"), ("$x", "'$x'")];
+        for (word, expected) in rows {
+            assert_eq!(quoted(word), expected);
+        }
+    }
+
+    #[test]
     fn an_excerpt_is_one_line() {
         assert_eq!(excerpt(" access\r\n\tdenied\u{1b}[2J\n"), "access denied [2J");
     }

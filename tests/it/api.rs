@@ -139,7 +139,9 @@ impl Api {
                         .unwrap_or_default();
                     let body = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
                     let (code, body) = api.respond(request_line, body);
-                    let response = Response::builder().status(code).body(Full::new(Bytes::from(body.to_string())));
+                    // A string is sent as plain text, like the 404 for a kind without a CRD.
+                    let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
+                    let response = Response::builder().status(code).body(Full::new(Bytes::from(body)));
                     Ok::<_, Infallible>(response.expect("a response"))
                 }
             });

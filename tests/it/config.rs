@@ -52,6 +52,19 @@ strategy = \"drain\"
 }
 
 #[test]
+fn warns_about_settings_with_which_nothing_starts() {
+    let rows = [
+        ("mode = 'auto'", "warning: mode is auto, but no window is configured"),
+        ("election.lease_seconds = 21", "warning: `maint serve` refuses these settings: election.lease_seconds"),
+    ];
+    for (text, warning) in rows {
+        let (_folder, path) = folder(&[("maint.toml", text)]);
+        let run = maint(&["config", "check", &format!("{path}/maint.toml")]);
+        assert!(run.code == 0 && run.stderr.starts_with(warning), "{run}");
+    }
+}
+
+#[test]
 fn rejects_invalid_files() {
     let rows: &[(&str, &str, &str)] = &[
         ("syntax", "namespace = \n[limits\n", "error: "),

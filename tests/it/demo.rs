@@ -109,14 +109,13 @@ impl Drop for Served {
     }
 }
 
-/// Only Linux has more than one loopback address by default.
-#[cfg_attr(target_os = "linux", test)]
-#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
-fn subcommands_work_on_the_served_cluster() {
+/// Serves a scenario until its end. Returns the process and the paths of its kubeconfig and its configuration.
+pub fn serve(scenario: &str) -> (Served, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
-    command.args([FAST, &["--scenario", "smooth", "--serve"]].concat()).current_dir(root());
+    command.args([FAST, &["--scenario", scenario, "--serve"]].concat()).current_dir(root());
     let mut served = Served(command.stdout(Stdio::piped()).spawn().expect("the demo runs"));
-    let mut lines = BufReader::new(served.0.stdout.take().expect("its output")).lines().map(|line| line.expect("text"));
+    let mut lines =
+        BufReader::new(served.0.stdout.as_mut().expect("its output")).lines().map(|line| line.expect("text"));
     let export = lines.find(|line| line.contains("export KUBECONFIG=")).expect("it says where the kubeconfig is");
     let of = |name: &str| {
         let (_, rest) = export.split_once(name).expect("a path");
@@ -124,6 +123,15 @@ fn subcommands_work_on_the_served_cluster() {
     };
     let (kubeconfig, config) = (of("KUBECONFIG="), of("MAINT_CONFIG="));
     lines.find(|line| line.contains("Press Ctrl-C to stop")).expect("it keeps serving after the scenario");
+    drop(lines);
+    (served, kubeconfig, config)
+}
+
+/// Only Linux has more than one loopback address by default.
+#[cfg_attr(target_os = "linux", test)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+fn subcommands_work_on_the_served_cluster() {
+    let (mut served, kubeconfig, config) = serve("smooth");
     let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str())];
     let run_maint =
         |args: &[&str]| -> Run { maint_with(&[args, &["--kubeconfig", &kubeconfig]].concat(), &environment) };
@@ -153,7 +161,6 @@ fn subcommands_work_on_the_served_cluster() {
     watches_until_ctrl_c(&kubeconfig);
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
-    crate::runbooks::assert_commands_run(&kubeconfig, &config);
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");
     assert!(served.0.wait().expect("it ends").success(), "the scenario ended as expected");

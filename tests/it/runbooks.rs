@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::{DUMP, folder, maint};
+use crate::support::{DUMP, folder, maint, maint_with};
 use crate::tidy::{assert_none, files, read_text, relative_path};
 
-/// Subcommands that run until they are stopped, or that have their own cluster. They are only parsed.
-const NOT_EXECUTED: [&str; 4] = ["serve", "demo", "sim", "canary"];
+/// Subcommands that never end, have their own cluster or wait for the leader's next poll. They are only parsed.
+const NOT_EXECUTED: [&str; 5] = ["serve", "demo", "sim", "canary", "notify"];
 
 /// The name and text of each page for users.
 fn pages() -> Vec<(String, String)> {
@@ -25,24 +25,27 @@ fn commands(page: &str) -> Vec<String> {
             found.extend(spans.filter(|words| words.len() > 2).map(|words| words.join(" ")));
         }
     }
-    found.retain(|line| line.starts_with("maint "));
+    found.retain(|line| line.starts_with("maint ") && !line.starts_with("maint NAME"));
     found
 }
 
 /// The arguments of a command for the demo cluster. Commands that would wait return at once.
-fn arguments(line: &str, run: &str, config: &str) -> Vec<String> {
+fn arguments(line: &str, server: &str, config: &str) -> Vec<String> {
     let words = shlex::split(line).unwrap_or_else(|| panic!("unbalanced quotes: {line}"));
+    let has = |flag: &str| words.iter().any(|word| word == flag);
     let words = words.iter().skip(1).map(String::as_str).take_while(|word| !["|", ">", "&&", "--"].contains(word));
-    let node = if line.contains("--from") { "worker2" } else { "n2" };
+    let node = if has("--from") { "worker2" } else { "n2" };
     let mut arguments: Vec<String> = Vec::new();
-    for word in words.filter(|word| !["--watch", "-w"].contains(word)) {
+    for word in words.take_while(|word| !["--watch", "-w"].contains(word)) {
         let value = match (arguments.last().map(String::as_str), word) {
             (Some("--sweeps"), _) => "1",
             (Some("--nodes" | "--holder"), _) | (_, "NODE" | "worker1" | "worker2") => node,
             (Some("--from"), _) => DUMP,
             (Some("--context"), _) => "maint-demo",
             (_, "NAME") if arguments[0] == "explain" => "Held",
-            (_, "NAME") => run,
+            (_, "NAME") => "n1",
+            (Some("--server"), _) => server,
+            (_, "SUBCOMMAND") => "status",
             (_, "FILE" | "maint.toml") => config,
             (_, "GATE" | "ID") => "window",
             (_, "GATE=WHY") => "window=WHY",
@@ -53,8 +56,8 @@ fn arguments(line: &str, run: &str, config: &str) -> Vec<String> {
         arguments.push(value.to_owned());
     }
     let extra: &[&str] = match arguments[0].as_str() {
-        "reboot" | "run" if !line.contains("--dry-run") => &["--dry-run"],
-        "post-check" if !line.contains("--timeout") && !line.contains("--from") => &["--timeout", "0s"],
+        "reboot" | "run" if !has("--dry-run") => &["--dry-run"],
+        "post-check" if !has("--timeout") && !has("--from") => &["--timeout", "0s"],
         _ => &[],
     };
     let program: &[&str] = if arguments[0] == "run" { &["--", "/bin/sh"] } else { &[] };
@@ -62,22 +65,24 @@ fn arguments(line: &str, run: &str, config: &str) -> Vec<String> {
     arguments
 }
 
-/// Runs every command against the served demo. A command may report a state, but must not fail or be misused.
-pub fn assert_commands_run(kubeconfig: &str, config: &str) {
-    let in_demo =
-        |arguments: &[String]| maint(&[&["--kubeconfig".to_owned(), kubeconfig.to_owned()], arguments].concat());
-    let history = in_demo(&["history", "-o", "json"].map(str::to_owned)).stdout;
-    let run = regex::Regex::new(r#""(n1-[^"]+)""#).expect("a pattern").captures(&history).expect("a run")[1].to_owned();
+/// A command may report any state of the cluster, but must not fail or be misused.
+/// Only Linux has more than one loopback address by default.
+#[cfg_attr(target_os = "linux", test)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+fn every_command_runs_against_the_demo() {
+    let (_served, kubeconfig, config) = crate::demo::serve("observe");
+    let text = std::fs::read_to_string(&kubeconfig).expect("a kubeconfig");
+    let server = text.split_once("server: https://").and_then(|(_, rest)| rest.lines().next()).expect("its server");
     let mut distinct: BTreeMap<Vec<String>, String> = BTreeMap::new();
     for (name, text) in pages() {
         for line in commands(&text) {
-            distinct.entry(arguments(&line, &run, config)).or_insert_with(|| format!("{name}: {line}"));
+            distinct.entry(arguments(&line, server, &config)).or_insert_with(|| format!("{name}: {line}"));
         }
     }
     distinct.retain(|arguments, _| !NOT_EXECUTED.contains(&arguments[0].as_str()));
     assert!(distinct.len() > 60, "found only {} commands", distinct.len());
     let failed = distinct.iter().filter_map(|(arguments, place)| {
-        let run = in_demo(arguments);
+        let run = maint_with(arguments, &[("KUBECONFIG", &kubeconfig)]);
         matches!(run.code, 1 | 2).then(|| format!("{place}\n{run}"))
     });
     assert_none("commands that fail", &failed.collect::<Vec<_>>());

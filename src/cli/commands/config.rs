@@ -8,6 +8,7 @@ use maint_core::api::names;
 use maint_core::config::{ConfigError, ConfigErrors, Settings};
 use serde_json::{Value, json};
 
+use crate::cli::input::machine_clock;
 use crate::cli::{Common, Exit, Failure, Output, terminal, text_file};
 
 /// Subcommands of `config`.
@@ -50,7 +51,8 @@ impl Config {
 /// Validates a file. With `-o json`, an invalid or unreadable file also has a document.
 fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
     let parsed = parse(path);
-    let warnings = parsed.as_ref().map(Settings::warnings).unwrap_or_default();
+    let problems = parsed.iter().flat_map(|settings| maint_core::doctor::lint(settings, machine_clock()));
+    let warnings: Vec<String> = problems.map(|problem| problem.message).collect();
     for warning in &warnings {
         terminal::stderr(&format!("warning: {warning}\n"))?;
     }

@@ -372,6 +372,14 @@ mod tests {
             status.outcome = "KubeletUnreachable".into();
             status.matrix = Some(MatrixRecord { broken: vec!["a -> b".into()], ..MatrixRecord::default() });
         };
+        let needs_fix = |status: &mut MaintenanceStatus| {
+            let finding = |reason: &str, heals: &str| {
+                let outlook = serde_json::json!({"needs": "", "heals": heals});
+                serde_json::json!({"gate": "g", "status": "block", "reason": reason, "message": "", "outlook": outlook})
+            };
+            let findings = serde_json::json!([finding("OutsideWindow", "yes"), finding("KuredLockHeld", "no")]);
+            status.findings = serde_json::from_value(findings).expect("findings");
+        };
         let when_broken = vec!["maint explain KubeletUnreachable", resume[0], "maint matrix", resume[1], resume[2]];
         let when_not_back = [&["maint explain NodeNotBack"][..], &resume].concat();
         let rows: Vec<(&str, Maintenance, Vec<&str>)> = vec![
@@ -393,6 +401,7 @@ mod tests {
                 vec!["kubectl uncordon worker2"],
             ),
             ("succeeded", record("Succeeded", |_| {}), vec![]),
+            ("blocked", record("Pending", needs_fix), vec!["maint explain KuredLockHeld"]),
             ("in progress", record("Draining", |_| {}), vec![]),
         ];
         for (row, run, wanted) in rows {

@@ -68,6 +68,13 @@ impl FindingRecord {
     pub fn blocks(&self) -> bool {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
+
+    /// Whether it blocks until the user fixes something. A halt, a hold and mode `observe` are the user's choice.
+    pub fn needs_fix(&self) -> bool {
+        let is_intended = matches!(self.reason.parse(), Ok(Reason::Halted | Reason::NodeOnHold | Reason::ObserveMode));
+        let persists = self.outlook.as_ref().is_some_and(|outlook| outlook.heals == super::SelfResolving::No.as_str());
+        self.blocks() && persists && !is_intended
+    }
 }
 
 /// The result of one gate for one node at one moment.

@@ -57,9 +57,7 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
         Phase::Held => run.held(),
         Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.finished(),
         _ if status.halted_since.is_some() => vec![NextStep::required("To continue after the halt", "maint unhalt")],
-        Phase::Pending => {
-            run.cause().map(|reason| NextStep::optional("To see what blocks it", explain(reason))).into_iter().collect()
-        }
+        Phase::Pending => run.pending().into_iter().collect(),
         Phase::Returning => run.returning().into_iter().collect(),
         _ => Vec::new(),
     }
@@ -86,6 +84,13 @@ impl Subject<'_> {
 
     fn was_cordoned(&self) -> bool {
         self.status.node.as_ref().is_some_and(|node| node.was_unschedulable)
+    }
+
+    fn pending(&self) -> Option<NextStep> {
+        match self.status.findings.iter().find(|finding| finding.needs_fix()) {
+            Some(finding) => Some(NextStep::required("Fix the cause; see", explain(quoted(&finding.reason)))),
+            None => self.cause().map(|reason| NextStep::optional("To see what blocks it", explain(reason))),
+        }
     }
 
     fn returning(&self) -> Option<NextStep> {

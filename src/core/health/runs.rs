@@ -9,11 +9,8 @@ use jiff::Timestamp;
 
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
-use crate::api::{NextStep, Phase, Reason, SelfResolving, Time, Trigger};
+use crate::api::{NextStep, Phase, Reason, Time, Trigger};
 use crate::text::{count, list, quoted};
-
-/// Reasons for which a request waits because the user chose so.
-const INTENDED: [Reason; 3] = [Reason::Halted, Reason::NodeOnHold, Reason::ObserveMode];
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
@@ -125,13 +122,9 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
 
 /// Requests that a gate blocks until the user acts, grouped by reason.
 pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
-    let needs_user = |finding: &&FindingRecord| {
-        finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
-            && !INTENDED.iter().any(|reason| finding.reason == reason.as_str())
-    };
     let mut by_reason: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
     for record in input.records.iter().filter(|record| record.phase() == Phase::Pending) {
-        if let Some(finding) = blockers(record).find(needs_user) {
+        if let Some(finding) = blockers(record).find(|finding| finding.needs_fix()) {
             by_reason.entry(&finding.reason).or_default().push(record);
         }
     }

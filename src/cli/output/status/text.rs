@@ -1,6 +1,7 @@
 //! The text of `maint status`: the problems, then the service, the nodes and the runs.
 
-use maint_core::api::{Phase, Status};
+use maint_core::api::{Phase, Reason, Status};
+use maint_core::health::ProblemKind;
 use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
@@ -88,7 +89,7 @@ fn run_table(report: &StatusReport) -> String {
             None => run.phase.to_string(),
         };
         // The problems and the blocking findings state each cause once.
-        let message = match run.why_not.first() {
+        let message = match run.why_not.iter().min_by_key(|finding| finding.reason == Reason::OutsideWindow) {
             _ if run.phase == Phase::Held => "see above".to_owned(),
             Some(finding) if run.phase == Phase::Pending => finding.reason.to_string(),
             _ => match run.deadline {
@@ -103,12 +104,21 @@ fn run_table(report: &StatusReport) -> String {
 }
 
 /// Prints each blocking finding once, below the nodes that it blocks. While a run is in flight, the findings of
-/// requests are its effects and are left out.
+/// requests are its effects and are left out. So are a closed window and a stuck lock, which other lines show.
 fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
     let is_busy = report.runs.iter().any(|run| run.phase != Phase::Pending);
     let shown = report.runs.iter().filter(|run| run.phase != Phase::Held && (run.phase != Phase::Pending || !is_busy));
-    let each: Vec<NodeFindings<'_>> =
-        shown.flat_map(|run| run.why_not.iter().map(|finding| (run.node.as_str(), vec![finding]))).collect();
+    let is_new = |finding: &&FindingReport| match finding.reason {
+        Reason::OutsideWindow => report.windows.is_none(),
+        Reason::KuredLockHeld | Reason::KuredLockUnreadable | Reason::KuredLockFormat => {
+            report.health.find(ProblemKind::LockStuck).is_none()
+        }
+        _ => true,
+    };
+    let mut each: Vec<NodeFindings<'_>> = Vec::new();
+    for run in shown {
+        each.extend(run.why_not.iter().filter(is_new).map(|finding| (run.node.as_str(), vec![finding])));
+    }
     let mut sections: Vec<(Vec<&str>, Vec<&FindingReport>)> = Vec::new();
     for same in findings::group_nodes(&each) {
         let nodes: Vec<&str> = same.iter().map(|(node, _)| *node).collect();
