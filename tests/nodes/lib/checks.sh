@@ -67,7 +67,10 @@ start_slow_run() {
   "${2:-maint}" reboot worker2 --action "$1" --yes --detach
   wait_for_phase worker2 Draining
 }
-end_slow_pod() { kubectl -n shop delete pod slow --grace-period=1; }
+end_slow_pod() {
+  kubectl -n shop exec slow -- touch /done
+  kubectl -n shop delete pod slow --ignore-not-found --timeout=60s
+}
 
 leader_node() {
   local holder

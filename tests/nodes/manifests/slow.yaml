@@ -1,4 +1,4 @@
-# Keeps a run on worker2 in Draining until the pod is deleted with a short grace period: its process ignores SIGTERM.
+# Keeps a run on worker2 in Draining until the file /done exists: its process ignores SIGTERM.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -9,4 +9,6 @@ spec:
   nodeName: worker2
   terminationGracePeriodSeconds: 900
   containers:
-    - {name: main, image: "nodes.test/busybox:1"}
+    - name: main
+      image: nodes.test/busybox:1
+      command: [sh, -c, "until test -e /done; do sleep 1; done; sleep 1"]
