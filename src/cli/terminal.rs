@@ -123,9 +123,14 @@ pub fn folds() -> bool {
 }
 
 /// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or
-/// its line through [`one_line`].
+/// its line through [`line`].
 pub fn stdout(text: &str) -> io::Result<()> {
     Stream::Stdout.text(text, Colors::Own)
+}
+
+/// A complete line for [`stdout`] or [`stderr`], in which no value can start another.
+pub fn line(text: &str) -> String {
+    format!("{}\n", one_line(text))
 }
 
 /// Writes diagnostics to stderr, like [`stdout`].
@@ -173,8 +178,8 @@ pub struct Log;
 
 impl io::Write for Log {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        let line = String::from_utf8_lossy(event).trim_end().replace('\n', "\\n");
-        Stream::Stderr.write(&format!("{}\n", escape::document(&line)))?;
+        let text = String::from_utf8_lossy(event).trim_end().replace('\n', "\\n");
+        Stream::Stderr.write(&format!("{}\n", escape::document(&text)))?;
         Ok(event.len())
     }
 

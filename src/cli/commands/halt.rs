@@ -55,7 +55,10 @@ impl Halt {
         let halt = HaltDocument { by, reason: self.reason.clone(), since, until };
         write(&session, &halt).await?;
         if let HaltState::Halt(old) = before {
-            terminal::stderr(&format!("replaced the halt set by {} at {}: {}\n", old.by, old.since, old.reason))?;
+            terminal::stderr(&terminal::line(&format!(
+                "replaced the halt set by {} at {}: {}",
+                old.by, old.since, old.reason
+            )))?;
         }
         // The halt is already stored. The list only shows the affected runs.
         let mut records = session.list(false).await;
@@ -91,7 +94,10 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
     let (was, text) = match before {
         HaltState::None => (None, "maintenance was not halted\n".to_owned()),
         HaltState::Halt(halt) => {
-            let text = format!("resumed; removed the halt set by {} at {}: {}\n", halt.by, halt.since, halt.reason);
+            let text = terminal::line(&format!(
+                "resumed; removed the halt set by {} at {}: {}",
+                halt.by, halt.since, halt.reason
+            ));
             (Some(halt), text)
         }
         HaltState::Unreadable => (None, "resumed; removed an unreadable halt\n".to_owned()),

@@ -50,7 +50,7 @@ impl Hold {
         let hold = HoldDocument { by, reason: self.reason.clone(), until };
         write(&session, &self.node, Some(&hold)).await?;
         if let Some(Ok(old)) = current_hold(&node) {
-            terminal::stderr(&format!("replaced the hold set by {}: {}\n", old.by, old.reason))?;
+            terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.by, old.reason)))?;
         }
         let records = session.active_of(&self.node).await;
         match common.output {
@@ -78,7 +78,8 @@ impl Release {
         let (was, text) = match current_hold(&node) {
             None => (None, format!("{name} was not on hold\n")),
             Some(Ok(hold)) => {
-                let text = format!("released {name}; removed the hold set by {}: {}\n", hold.by, hold.reason);
+                let text =
+                    terminal::line(&format!("released {name}; removed the hold set by {}: {}", hold.by, hold.reason));
                 (Some(hold), text)
             }
             Some(Err(())) => (None, format!("released {name}; removed an unreadable hold\n")),

@@ -192,7 +192,8 @@ fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
         let how = if command.failed { " as failed" } else { "" };
         return Err(format!(
             "{} already reported the action at {}{how}; it can be reported only once",
-            command.by, command.at
+            maint_core::text::sanitize(&command.by),
+            command.at
         ));
     }
     match phase {

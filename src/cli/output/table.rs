@@ -40,9 +40,10 @@ fn fitted(rows: &[Vec<String>], limit: usize) -> String {
         text.push_str(&hanging(&line, if kept == count { last_start } else { INDENT }, limit));
         text.push('\n');
         let moved = row.iter().enumerate().skip(kept).filter(|(_, cell)| !["", "-"].contains(&cell.as_str()));
+        let is_alone = moved.clone().count() == 1;
         let moved: Vec<String> = moved
             .map(|(column, cell)| match header.and_then(|header| header.get(column)) {
-                Some(title) if title != "MESSAGE" || kept + 1 < count => format!("{}: {cell}", title.to_lowercase()),
+                Some(title) if title != "MESSAGE" || !is_alone => format!("{}: {cell}", title.to_lowercase()),
                 _ => cell.clone(),
             })
             .collect();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use maint_core::text::{count, duration, sanitize, shorten_by};
 use unicode_width::UnicodeWidthChar as _;
 
-use super::{Frame, Stream, one_line, stderr, wrap};
+use super::{Frame, Stream, stderr, wrap};
 
 const ERASE_LINE: &str = "\r\u{1b}[2K";
 const ERASE_SCREEN: &str = "\u{1b}[H\u{1b}[J";
@@ -47,7 +47,7 @@ impl Screen {
 
     pub fn line(&mut self, text: &str) -> io::Result<()> {
         self.clear()?;
-        stderr(&format!("{}\n", one_line(text)))
+        stderr(&super::line(text))
     }
 
     pub fn live(&mut self, text: &str) -> io::Result<()> {

@@ -468,7 +468,7 @@ fn verify() {
             UNCHANGED,
             Block,
             APIServerUnreachable,
-            "API server worker2 does not respond, so no kubelet is reachable through it (worker2:6443, ",
+            "API server worker2 does not respond, so no kubelet is reachable through it; restore the API server",
         ),
         (
             "broken before the run and overridden",

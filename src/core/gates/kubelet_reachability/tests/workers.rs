@@ -80,7 +80,7 @@ fn tolerates_failed_workers_below_the_limit() {
             },
             Block,
             APIServerUnreachable,
-            "API server worker1 does not respond, so no kubelet is reachable through it (worker1:6443, ",
+            "API server worker1 does not respond, so no kubelet is reachable through it; restore the API server",
         ),
         (
             "the target is a worker, strictly",
