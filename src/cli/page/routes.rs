@@ -30,7 +30,7 @@ pub fn router(cache: Cache<Loaded>, hosts: Vec<String>) -> Router {
         .route("/", get(page))
         .route("/api/v1/status", document(|read| Some(Json(&read.status).into_response())))
         .route("/api/v1/windows", document(|read| Some(Json(&read.windows).into_response())))
-        .route("/api/v1/check", document(|read| Some(Json(read.check.as_deref()?).into_response())))
+        .route("/api/v1/check", document(check))
         .route("/api/v1/history", document(history))
         .route("/api/v1/report", document(latest_report))
         .route("/api/v1/report/{name}", get(report))
@@ -52,12 +52,20 @@ fn document(select: fn(&Snapshot) -> Option<Response>) -> axum::routing::MethodR
     get(move |State(cache): Shared| async move { respond(&cache, select).await })
 }
 
+fn check(read: &Snapshot) -> Option<Response> {
+    Some(match read.check.as_deref() {
+        Some(check) => Json(check).into_response(),
+        None => error(StatusCode::SERVICE_UNAVAILABLE, "cannot evaluate the gates; see `maint check`"),
+    })
+}
+
 fn history(read: &Snapshot) -> Option<Response> {
     Some(Json(History::new(&read.records, None, HISTORY_LIMIT, read.now())).into_response())
 }
 
 fn latest_report(read: &Snapshot) -> Option<Response> {
-    Some(Json(ReportDocument::new(read.nights().first()?, read.now())).into_response())
+    let report = ReportDocument::new(read.nights().first()?, read.now());
+    Some(Json(ReportDocument { health: Some(read.status.health.clone()), ..report }).into_response())
 }
 
 async fn report(State(cache): Shared, Path(name): Path<String>) -> Response {

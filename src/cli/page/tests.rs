@@ -6,7 +6,7 @@ use axum::Json;
 use axum::http::Uri;
 use futures_util::future::join_all;
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::record::{Maintenance, MaintenanceReport, MaintenanceSpec};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Observation, Source as _};
 use maint_core::health::HealthInput;
@@ -44,9 +44,11 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
     let (now, settings) = (at("02:05:00"), Settings { cluster_name: Some(text.to_owned()), ..Settings::default() });
     let names: Vec<String> = (0..size).map(|number| format!("ip-10-0-{number}.eu-central-1.internal{text}")).collect();
     let node = |name: &String| {
-        let hold = json!({"by": text, "reason": text, "since": "2026-11-30T01:00:00Z"}).to_string();
+        let hold = json!({"by": text, "reason": text}).to_string();
         let metadata = json!({"name": name, "uid": name, "annotations": {"maint.dev/hold": hold}});
-        Node::item(&json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}, "status": {}}))
+        Node::item(
+            &json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}}}),
+        )
     };
     let record = |(index, name): (usize, &String)| {
         let phase = ["Held", "Draining", "Failed", "Pending"][index.min(39) % 4];
@@ -56,8 +58,9 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
         let timeline: Vec<_> =
             (0..events).flat_map(|_| [event("Cordoning", "02:00:00"), event(phase, "02:01:00")]).collect();
         let status = json!({"phase": phase, "outcome": text, "message": message, "timeline": timeline});
-        let record = json!({"metadata": {"name": name}, "spec": {"nodeName": name}, "status": status});
-        from_value::<Maintenance>(record).expect("a Maintenance")
+        let mut record = Maintenance::new(name, MaintenanceSpec { node_name: name.clone(), ..Default::default() });
+        record.status = Some(from_value(status).expect("a status"));
+        record
     };
     let report = |name: &String| {
         let spec = json!({"kind": "window", "window": {"opening": name, "startsAt": now, "endsAt": now}});
@@ -159,7 +162,7 @@ async fn many_loads_cost_as_many_requests_as_one() {
     assert_eq!(taken(), 0, "nothing is read before a page is loaded");
     assert!(get(&first, "/").await.starts_with("HTTP/1.1 200"));
     let one = taken();
-    let paths = ["/", "/api/v1/status", "/api/v1/history", "/api/v1/check?again=1"];
+    let paths = ["/", "/api/v1/status", "/api/v1/history", "/api/v1/windows?again=1"];
     let responses = join_all(paths.iter().cycle().take(40).map(|path| get(&second, path))).await;
     assert!(responses.iter().all(|response| response.starts_with("HTTP/1.1 200")), "{responses:?}");
     assert_eq!(taken(), one);

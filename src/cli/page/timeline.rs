@@ -1,14 +1,14 @@
 //! The runs of the latest night on one time axis.
 
 use jiff::{SignedDuration, Timestamp};
+use maint_core::api::Phase;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Phase, Status};
 use maint_core::config::Zone;
 use maint_core::text::duration;
 use maint_core::windows::local;
 use serde::Serialize;
 
-use super::view::Listing;
+use super::view::{BUSY, Listing};
 use crate::cli::cluster::name_of;
 
 /// Runs that started this long before the latest one belong to the same night.
@@ -30,7 +30,7 @@ pub struct Timeline {
 struct Lane {
     name: String,
     node: String,
-    status: Status,
+    status: &'static str,
     result: String,
     took: String,
     spans: Vec<Span>,
@@ -91,7 +91,10 @@ impl Timeline {
             Lane {
                 name: name_of(record),
                 node: record.spec.node_name.clone(),
-                status: crate::cli::output::run_status(record),
+                status: match record.phase() {
+                    phase if phase.is_in_flight() && phase != Phase::Held => BUSY,
+                    _ => crate::cli::output::run_status(record).as_str(),
+                },
                 result: match outcome {
                     "" | "Proven" => record.phase().to_string(),
                     outcome => format!("{} ({outcome})", record.phase()),
@@ -104,7 +107,8 @@ impl Timeline {
         let middle = first.saturating_add(length / 2).unwrap_or(first);
         Some(Self {
             started: local(first, zone),
-            axis: [first, middle, last].map(|at| clock(at, "%H:%M")),
+            axis: [first, middle, last]
+                .map(|at| clock(at, if length < SignedDuration::from_mins(5) { "%H:%M:%S" } else { "%H:%M" })),
             lanes: Listing { items: runs.into_iter().map(lane).collect(), more },
         })
     }

@@ -24,7 +24,7 @@ const MAX_LINES: usize = 4;
 const MAX_NAMES: usize = 3;
 const MAX_GATES: usize = 60;
 /// The tone of something that is in progress. The other tones are the names of [`Status`].
-const BUSY: &str = "busy";
+pub const BUSY: &str = "busy";
 /// The phases of a run that succeeds.
 const STEPS: [Phase; 7] = [
     Phase::Cordoning,
@@ -90,6 +90,8 @@ pub struct View {
 
 #[derive(Debug, Serialize)]
 struct Body {
+    /// Whether everything was read. If not, an empty list does not mean that there is nothing.
+    complete: bool,
     /// A label, a value and a note each.
     facts: [[String; 3]; 4],
     running: Listing<Running>,
@@ -149,6 +151,7 @@ impl View {
             let runs =
                 |pending: bool| read.status.runs.iter().filter(move |run| (run.phase == Phase::Pending) == pending);
             Body {
+                complete: read.status.unread.is_empty(),
                 facts: facts(&read.status, &read.windows, &zone),
                 running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
                 timeline: Timeline::new(&read.records, &zone, now),
@@ -210,21 +213,20 @@ fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[Strin
     };
     let ready = status.nodes.iter().filter(|node| node.ready == "True").count();
     let cordoned = status.nodes.iter().filter(|node| node.cordoned_by.is_some()).count();
-    let nodes = format!("{ready} of {} Ready", status.nodes.len());
+    let nodes = match status.nodes.len() {
+        0 => ["Nodes", "Unknown", "none was read"].map(str::to_owned),
+        all => ["Nodes".to_owned(), format!("{ready} of {all} Ready"), format!("{cordoned} cordoned")],
+    };
     let mode = match windows.mode {
         Mode::Auto => ["Mode", "Auto", "runs start inside windows"],
         Mode::Observe => ["Mode", "Observe", "no run starts by itself"],
     };
     let leader = match status.leader.as_ref().filter(|leader| leader.alive) {
         Some(leader) => ["Leader", "Active", leader.holder.as_str()],
+        None if status.leader.is_none() && !status.unread.is_empty() => ["Leader", "Unknown", "see the verdict"],
         None => ["Leader", "None", "no run starts or continues"],
     };
-    [
-        window,
-        ["Nodes".to_owned(), nodes, format!("{cordoned} cordoned")],
-        mode.map(str::to_owned),
-        leader.map(str::to_owned),
-    ]
+    [window, nodes, mode.map(str::to_owned), leader.map(str::to_owned)]
 }
 
 fn running(run: &RunRow, zone: &Zone, now: Timestamp) -> Running {
@@ -257,7 +259,8 @@ fn shown_status(finding: &FindingReport) -> Status {
 }
 
 fn request(run: &RunRow, now: Timestamp) -> Item {
-    let line = match (run.why_not.first(), run.place) {
+    let cause = run.why_not.iter().find(|finding| finding.reason != Reason::OutsideWindow).or(run.why_not.first());
+    let line = match (cause, run.place) {
         (Some(finding), _) if finding.reason == Reason::OutsideWindow => "waits for the next window".to_owned(),
         (Some(finding), _) => format!("waits for {} ({})", finding.id, finding.reason),
         (None, Some(place)) => format!("number {place} in the queue"),
