@@ -105,7 +105,7 @@ fn a_dump_brings_its_settings() {
     std::fs::write(path.join("state.json"), state("ops", Some(settings)).to_string()).expect("written");
     let run = maint(&["check", "worker2", "--from", &path.display().to_string()]);
     assert!(run.settings.contains("maint 0.7.0 in namespace ops"), "{}", run.settings);
-    for part in ["window night", "condition not met: `false`", "add --manual"] {
+    for part in ["night opens", "condition not met: `false`", "add --manual"] {
         assert!(run.code == 3 && run.stdout.contains(part), "{part}: {run}");
     }
 }

@@ -171,6 +171,7 @@ fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
     assert!(first.starts_with("0s waiting for an API server to respond: "), "{first}");
     let api = Api::new();
     let output = api.with_at(&address, |_| {
+        assert!(stderr.next().expect("a line").starts_with("settings: "));
         let second = stderr.next().expect("a line");
         let id = i32::try_from(waiting.id()).expect("a process id");
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");

@@ -256,7 +256,8 @@ async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &str) -> anyhow::
     match result {
         Ok(()) => {
             let text = "was cancelled because its command will not run; maint rolls back its changes";
-            watcher.print(&format!("{name} {text}\n  see: maint show {name}"))?;
+            watcher.print(&format!("{name} {text}"))?;
+            watcher.print(&format!("  see: maint show {name}"))?;
             Ok(true)
         }
         Err(error) => {

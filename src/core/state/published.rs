@@ -44,7 +44,10 @@ impl Stored {
         }
         // Settings hold only strings, numbers, lists and maps with string keys, so this cannot fail.
         let mut settings = serde_json::to_value(settings).unwrap_or_default();
-        edit_strings(&mut settings, "", &|_, text| redact_url(text));
+        // The body of a webhook may contain a routing key.
+        let redact =
+            |key: &str, text: &str| if key == "template" { Some(REDACTED.to_owned()) } else { redact_url(text) };
+        edit_strings(&mut settings, "", &redact);
         Self { version: VERSION.to_owned(), term, settings }
     }
 
@@ -150,6 +153,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::config::ReceiverSettings;
 
     fn data(stored: &Stored, term: i64) -> BTreeMap<String, String> {
         [(names::STATE_SETTINGS_KEY.to_owned(), stored.to_json()), (names::STATE_TERM_KEY.to_owned(), term.to_string())]
@@ -181,6 +185,8 @@ mod tests {
             toml::from_str("webhook = [{name = 'a', url_env = 'U', template = 'hunter2'}]").expect("TOML");
         settings.alerts.alertmanager = "https://me:hunter2@alerts:9093/prefix".to_owned();
         settings.action.pod.command = ["ipmitool", "-P", "hunter2"].map(str::to_owned).to_vec();
+        let template = Some(r#"{"routing_key": "hunter2"}"#.to_owned());
+        settings.notify.webhook.push(ReceiverSettings { template, ..ReceiverSettings::default() });
         let stored = Stored::new(&settings, 1);
         assert!(!stored.to_json().contains("hunter2"), "{stored:?}");
         let read = Published::read(&data(&stored, 1)).expect("readable").expect("published").settings;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use futures_util::future::select_ok;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use maint_core::matrix::classify::{ProbeResult, one_line};
 
 use super::{Access, AccessOptions, ClientError, Exchange, FALLBACK_SERVER_NAME, FailureClass, get};
@@ -24,7 +25,7 @@ pub async fn connect(options: &AccessOptions, clock: &Clock) -> Result<(Access, 
 /// responds with a certificate for [`FALLBACK_SERVER_NAME`].
 ///
 /// # Errors
-/// The configured server's error, if no other server can be used.
+/// The configured server's error, followed by those of the others, if none can be used.
 pub async fn connect_any(
     mut access: Access,
     others: &[String],
@@ -42,25 +43,42 @@ pub async fn connect_any(
     }
     // k3s responds with 503 while it starts.
     let is_down = matches!(status, Ok(500..) | Err(ClientError::Unreachable { .. }));
-    if is_down && !others.is_empty() {
-        let attempts = others.iter().map(|address| Box::pin(connect_other(&access, address, clock)));
-        let found = select_ok(attempts).await.ok().map(|(found, _)| found);
-        if let Some((address, client)) = found {
-            return Ok((access.using_fallback(address), client));
+    if is_down {
+        match connect_other(&access, others, clock).await {
+            Ok((address, client)) => return Ok((access.using_fallback(address), client)),
+            Err(errors) => {
+                if let Err(ClientError::Unreachable { detail, .. }) = &mut status {
+                    detail.extend(errors.iter().flat_map(|error| ["; ", error.as_str()]));
+                }
+            }
         }
     }
     status.map(|_| (access, client))
 }
 
-async fn connect_other<'a>(access: &Access, address: &'a str, clock: &Clock) -> Result<(&'a str, kube::Client), ()> {
-    let client = Servers::client(access, address, Some(FALLBACK_SERVER_NAME)).map_err(drop)?;
-    match check(address, &client, clock).await {
-        Ok(..500) => Ok((address, client)),
-        other => {
-            tracing::info!(address, result = ?other, "cannot use this API server");
-            Err(())
+/// Tries the addresses concurrently. Returns the first that is ready, or all errors.
+async fn connect_other<'a>(
+    access: &Access,
+    addresses: &'a [String],
+    clock: &Clock,
+) -> Result<(&'a str, kube::Client), Vec<String>> {
+    let mut attempts = FuturesUnordered::new();
+    for address in addresses.iter().filter(|address| access.server() != format!("https://{address}/")) {
+        attempts.push(async move {
+            let client = Servers::client(access, address, Some(FALLBACK_SERVER_NAME))?;
+            let code = check(address, &client, clock).await?;
+            Ok::<_, ClientError>((address.as_str(), client, code))
+        });
+    }
+    let mut errors = Vec::new();
+    while let Some(result) = attempts.next().await {
+        match result {
+            Ok((address, client, ..500)) => return Ok((address, client)),
+            Ok((address, _, code)) => errors.push(format!("the API server {address} responds with HTTP {code}")),
+            Err(error) => errors.push(error.to_string()),
         }
     }
+    Err(errors)
 }
 
 /// Returns the status code of `/version`.
