@@ -67,6 +67,9 @@ fn decode(input: impl Read, limit: u64) -> Result<String, TextError> {
     if text.starts_with('\u{feff}') {
         text.remove(0);
     }
+    if !text.contains('\n') && text.contains('\r') {
+        text = text.replace('\r', "\n");
+    }
     text.shrink_to_fit();
     Ok(text)
 }
@@ -84,6 +87,7 @@ mod tests {
                 assert_eq!(decode(bytes, 100).expect("text"), "a = 'é'\n", "{bytes:?}");
             }
         }
+        assert_eq!(decode(&b"a\rb\r"[..], 100).expect("text"), "a\nb\n");
         assert_eq!(decode(&b"# caf\xe9"[..], 100).expect("text"), "# caf\u{fffd}");
     }
 

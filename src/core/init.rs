@@ -58,8 +58,8 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     let mut file = Proposal { text: String::new(), settings: Settings::default() };
     let (distribution, size) = (distribution(input.facts, &servers), text::count(nodes.len(), "node"));
     let title = format!(
-        "maint's configuration for {distribution} with {size} ({} in the control plane). `maint config show` prints \
-         the keys that are not set here.",
+        "maint's configuration for {distribution} with {size} ({} in the control plane). Keys that are not set here \
+         have their defaults.",
         servers.len()
     );
     file.add(&title, "");

@@ -158,6 +158,7 @@ fn subcommands_work_on_the_served_cluster() {
         assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
     }
     crate::installation::assert_works_with_only_a_kubeconfig(&kubeconfig);
+    crate::snapshot::assert_same_verdicts(&kubeconfig, "Passed");
     watches_until_ctrl_c(&kubeconfig);
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));

@@ -34,7 +34,6 @@ mod released;
 mod runbooks;
 #[cfg(target_os = "linux")]
 mod scale;
-#[cfg(target_os = "linux")]
 mod snapshot;
 mod subcommands;
 mod support;

@@ -29,10 +29,19 @@ fn nodes_or(default: usize) -> usize {
     std::env::var("MAINT_SCALE_NODES").map_or(default, |text| text.parse().expect("a number of nodes"))
 }
 
-/// A process's peak memory so far, in kB.
-fn high_water_mark(process: u32) -> Option<usize> {
+/// A process's memory, in bytes.
+#[derive(Clone, Copy, Default)]
+struct Memory {
+    /// The peak so far.
+    peak: usize,
+    /// The resident pages of the binary and its libraries.
+    code: usize,
+}
+
+fn memory_of(process: u32) -> Option<Memory> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()
+    let bytes = |key: &str| Some(status.split_once(key)?.1.split_whitespace().next()?.parse::<usize>().ok()? * 1024);
+    Some(Memory { peak: bytes("VmHWM:")?, code: bytes("RssFile:")? })
 }
 
 /// Runs `maint check`, passes its exit code and output to `verify`, and prints its figures.
@@ -44,7 +53,7 @@ async fn measure(name: &str, storage: bool, node: Option<String>, verify: impl F
     let arguments = ["check", "--kubeconfig", "kubeconfig", "--config", "maint.toml"];
     let arguments: Vec<&str> = arguments.into_iter().chain(node.as_deref()).collect();
     let started = Instant::now();
-    let (output, peak) = run_measured(folder.path(), &arguments).await;
+    let (output, Memory { peak, .. }) = run_measured(folder.path(), &arguments).await;
     let (bytes, last) = *servers.sent.lock().expect("not poisoned");
     let (total, after) = (started.elapsed(), last.elapsed());
     verify(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
@@ -55,18 +64,18 @@ async fn measure(name: &str, storage: bool, node: Option<String>, verify: impl F
     println!("figure {name}.read_mb {} MB", bytes / 1_000_000);
 }
 
-/// Runs maint in a directory, and also returns its peak memory in bytes.
-async fn run_measured(folder: &Path, arguments: &[&str]) -> (Output, usize) {
+/// Runs maint in a directory, and also returns its memory.
+async fn run_measured(folder: &Path, arguments: &[&str]) -> (Output, Memory) {
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_maint"));
     command.args(arguments).stderr(Stdio::piped());
     command.env_clear().env("LANG", "C.UTF-8").current_dir(folder).stdout(Stdio::piped()).kill_on_drop(true);
     let child = command.spawn().expect("the binary runs");
-    let (process, mut peak) = (child.id().expect("running"), 0);
+    let (process, mut memory) = (child.id().expect("running"), Memory::default());
     let mut end = std::pin::pin!(child.wait_with_output());
     for _ in 0..MAX_POLLS {
         match tokio::time::timeout(POLL_INTERVAL, &mut end).await {
-            Ok(output) => return (output.expect("its output"), peak * 1024),
-            Err(_) => peak = high_water_mark(process).unwrap_or(peak),
+            Ok(output) => return (output.expect("its output"), memory),
+            Err(_) => memory = memory_of(process).unwrap_or(memory),
         }
     }
     panic!("maint has not ended after {:?}", POLL_INTERVAL * MAX_POLLS);

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::demo::Served;
-use crate::support::{Run, folder, maint};
+use crate::support::{Run, folder, maint, sample_or_full};
 
 /// Each finding of each node, without what depends on the time.
 fn findings(run: &Run) -> Vec<String> {
@@ -19,17 +19,9 @@ fn findings(run: &Run) -> Vec<String> {
     list(&report["nodes"]).iter().flat_map(describe).collect()
 }
 
-/// Serves a scenario to its end, and compares the cluster with its snapshot. `expected` is part of one finding.
-fn compare(scenario: &str, expected: &str) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
-    command.args(["demo", "--speed", "100000", "--serve", "--scenario", scenario]).stdout(Stdio::piped());
-    let (_folder, path) = folder(&[]);
-    let mut served = Served(command.env("TMPDIR", &path).spawn().expect("the demo runs"));
-    let mut lines = BufReader::new(served.0.stdout.take().expect("its output")).lines().map(|line| line.expect("text"));
-    let kubeconfig = lines.find_map(|line| Some(line.split_once("KUBECONFIG=")?.1.split(' ').next()?.to_owned()));
-    let live = ["--kubeconfig", &kubeconfig.expect("it says where the kubeconfig is")];
-    lines.find(|line| line.contains("Press Ctrl-C to stop")).expect("it keeps serving after the scenario");
-
+/// Compares a served cluster with its snapshot. `expected` is the reason of one finding.
+pub fn assert_same_verdicts(kubeconfig: &str, expected: &str) {
+    let (live, (_folder, path)) = (["--kubeconfig", kubeconfig], folder(&[]));
     let taken = maint(&[&["snapshot"][..], &live].concat());
     assert_eq!(taken.code, 0, "{taken}");
     let file = format!("{path}/dump.json");
@@ -56,17 +48,23 @@ fn compare(scenario: &str, expected: &str) {
     assert!(elsewhere.stdout.contains("the snapshot has configmaps only from maint"), "{elsewhere}");
 }
 
-#[test]
-fn with_the_last_replica_of_a_volume() {
-    compare("last-copy", "LonghornLastReplicaOnTarget");
-}
-
-#[test]
-fn with_an_orphaned_lock() {
-    compare("orphaned-lock", "KuredLockHeld");
-}
-
-#[test]
-fn with_a_rebuilding_volume() {
-    compare("rebuild-all-night", "LonghornVolumeRebuilding");
+/// Only Linux has more than one loopback address by default.
+#[cfg_attr(target_os = "linux", test)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+fn a_snapshot_has_the_verdicts_of_a_blocked_cluster() {
+    let scenarios = [
+        ("orphaned-lock", "KuredLockHeld"),
+        ("last-copy", "LonghornLastReplicaOnTarget"),
+        ("rebuild-all-night", "LonghornVolumeRebuilding"),
+    ];
+    for (scenario, expected) in scenarios.into_iter().take(sample_or_full(1, scenarios.len())) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
+        command.args(["demo", "--speed", "100000", "--serve", "--scenario", scenario]).stdout(Stdio::piped());
+        let (_folder, path) = folder(&[]);
+        let mut served = Served(command.env("TMPDIR", &path).spawn().expect("the demo runs"));
+        let mut lines = BufReader::new(served.0.stdout.take().expect("its output")).lines().map_while(Result::ok);
+        let kubeconfig = lines.find_map(|line| Some(line.split_once("KUBECONFIG=")?.1.split(' ').next()?.to_owned()));
+        lines.find(|line| line.contains("Press Ctrl-C to stop")).expect("it keeps serving after the scenario");
+        assert_same_verdicts(&kubeconfig.expect("it says where the kubeconfig is"), expected);
+    }
 }

@@ -75,7 +75,7 @@ fn describe(obstacles: &[Obstacle]) -> String {
         }
         for Obstacle { reason, nodes, message, fix, .. } in found {
             let nodes = if nodes.is_empty() { "every node".to_owned() } else { sanitize(&list(nodes, MAX_NODES)) };
-            let _ = writeln!(text, "\n  {reason} ({nodes})\n    {}\n    fix: {}", sanitize(message), sanitize(fix));
+            let _ = writeln!(text, "\n  {reason} ({nodes})\n    {}\n    {}", sanitize(message), sanitize(fix));
         }
     }
     match obstacles.first() {

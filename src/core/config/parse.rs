@@ -146,7 +146,7 @@ impl Settings {
         };
         let (mut document, syntax) = DeTable::parse_recoverable(text);
         if !syntax.is_empty() {
-            return fail(syntax.iter().map(|error| from_toml_error(error, text)).collect());
+            return fail(syntax.iter().take(MAX_ERRORS + 1).map(|error| syntax_error(error, text)).collect());
         }
         let mut errors: Vec<ConfigError> = Vec::new();
         let mut removed_spans: Vec<Range<usize>> = Vec::new();
@@ -336,6 +336,15 @@ fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     }
 }
 
+/// Converts a syntax error, and names a character that an editor or a web page may have substituted.
+fn syntax_error(error: &toml::de::Error, text: &str) -> ConfigError {
+    let error = from_toml_error(error, text);
+    let line = text.lines().nth(position(text, error.span.start).0 - 1).unwrap_or_default();
+    let lookalike = line.chars().find(|c| matches!(c, '\u{a0}' | '\u{2018}'..='\u{201f}'));
+    let help = lookalike.map(|c| format!("replace U+{:04X} in this line with a plain space or quote", u32::from(c)));
+    ConfigError { help: error.help.or(help), ..error }
+}
+
 /// Converts a TOML or serde error, and suggests the closest key for an unknown one.
 fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
     let span = error.span().unwrap_or(0..0);
@@ -354,6 +363,10 @@ fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
     }
     if let Some((problem, help)) = message.split_once(HELP) {
         return ConfigError { span, message: problem.to_owned(), help: Some(help.to_owned()) };
+    }
+    let quoted = message.strip_prefix("invalid type: string \"").and_then(|rest| rest.split_once('"'));
+    if quoted.is_some_and(|(value, _)| value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok()) {
+        return ConfigError { span, message, help: Some("write it without quotes".to_owned()) };
     }
     if message.starts_with("duplicate key") {
         let help = "keep only one definition; a line `key = []` conflicts with `[[key]]` entries";

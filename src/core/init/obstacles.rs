@@ -23,7 +23,7 @@ pub struct Obstacle {
     pub nodes: Vec<String>,
     /// The problem of the first of these nodes.
     pub message: String,
-    /// A command, or what is needed.
+    /// What to run or to set, or what is needed.
     pub fix: String,
 }
 
@@ -55,7 +55,7 @@ pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<
                 Some(known) if known.nodes.last() == Some(node) => {}
                 Some(known) => known.nodes.push(node.clone()),
                 None => {
-                    let needs = finding.outlook.as_ref().map(|outlook| outlook.needs.clone());
+                    let needs = finding.outlook.as_ref().map(|outlook| format!("needs {}", outlook.needs));
                     let (fix, message) = (command.or(needs).unwrap_or_default(), finding.message.clone());
                     found.push(Obstacle { status, reason, nodes: vec![node.clone()], message, fix });
                 }
@@ -91,6 +91,7 @@ fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
     let (label, value) = names::LABEL_DNS;
     let dns = facts.deployments.good().find(|one| one.pod_labels.get(label).is_some_and(|found| found == value))?;
     let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
-    (dns.replicas < i64::from(replicas))
-        .then(|| format!("kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name))
+    (dns.replicas < i64::from(replicas)).then(|| {
+        format!("run: kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name)
+    })
 }

@@ -9,9 +9,11 @@ use maint_core::facts::SOURCES;
 use serde_json::{Value, json};
 
 use super::objects::{Cluster, Selection, worker};
-use super::{nodes_or, run_measured};
+use super::{Memory, nodes_or, run_measured};
 
 const PAGE: usize = 500;
+/// The share of the bound for the code of a release build. Unoptimized code alone can exceed the bound.
+const CODE_BYTES: u64 = 25_000_000;
 
 /// Writes a cluster as one List, or as one file per page, in the densest form of the format.
 fn save(cluster: &Cluster, folder: &Path, extension: &str, is_one_list: bool) {
@@ -51,13 +53,16 @@ async fn measure(extension: &str, is_one_list: bool) {
     save(&Cluster::new(nodes), folder.path(), extension, is_one_list);
     let files = std::fs::read_dir(folder.path()).expect("a folder");
     let size: u64 = files.map(|file| file.and_then(|file| file.metadata()).expect("a file").len()).sum();
-    let (output, peak) = run_measured(folder.path(), &["check", &worker(7), "--complete", "--from", "."]).await;
+    let (output, Memory { peak, code }) =
+        run_measured(folder.path(), &["check", &worker(7), "--complete", "--from", "."]).await;
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && text.contains(&format!(" {nodes} Longhorn nodes Ready")), "{output:?}");
     let name = format!("dump.{nodes}.{extension}.{}", if is_one_list { "list" } else { "files" });
     println!("\nfigure {name}.size_mb {} MB", size / 1_000_000);
     println!("figure {name}.peak_mb {} MB", peak / 1_000_000);
-    assert!(peak as u64 <= 3 * size + 50_000_000, "{peak} bytes for a dump of {size}");
+    let data = peak.saturating_sub(code) as u64;
+    println!("figure {name}.without_code_mb {} MB", data / 1_000_000);
+    assert!(data + CODE_BYTES <= 3 * size + 50_000_000, "{data} bytes for a dump of {size}");
 }
 
 #[tokio::test]

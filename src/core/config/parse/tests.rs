@@ -209,11 +209,14 @@ fn accepts_any_letter_case_and_single_brackets() {
 }
 
 #[test]
-fn explains_offsets_and_duplicate_keys() {
+fn explains_common_mistakes() {
     let help = |text: &str| Settings::parse(text, "f").expect_err("wrong").errors[0].help.clone().expect("help");
     let offset = help("[[windows]]\nname = 'a'\ndays = ['mon']\nstart = '2am'\nend = '5am'\nzone = 'UTC+1'");
     assert!(offset.starts_with("an offset does not follow daylight saving time; use the IANA name"), "{offset}");
     assert!(help("[notify]\nslack = []\n[[notify.slack]]\nname = 'a'").contains("`key = []`"));
+    assert_eq!(help("max_nodes_per_window = '2'"), "write it without quotes");
+    assert!(help("mode\u{a0}= 'auto'").contains("U+00A0"));
+    assert!(help("mode = “auto”").contains("U+201C"));
 }
 
 #[test]
