@@ -119,7 +119,10 @@ fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&
             && is_failing(pod, input.now)
             && budget.covers(&pod.metadata)
     };
-    let failing: Vec<&Pod> = input.facts.other_pods.good().filter(is_cause).collect();
+    let mut failing: Vec<&Pod> = input.facts.other_pods.good().filter(is_cause).collect();
+    // Overlapping selectors list a pod twice.
+    failing.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
+    failing.dedup_by(|one, other| one.metadata.name == other.metadata.name);
     let spare = budget.expected_pods - budget.desired_healthy;
     failing.first().copied().filter(|_| i64::try_from(failing.len()).is_ok_and(|count| count >= spare))
 }

@@ -56,7 +56,8 @@ fn assert_depends_on(world: &World, source: SourceId, namespace: &str, labels: &
 
 #[test]
 fn extra_sources_are_read_only_when_needed() {
-    let case = world().case();
+    // The pod of a ReplicaSet would need its other replicas.
+    let case = with(&world(), TargetPods, "/metadata/ownerReferences/0/kind", json!("StatefulSet")).case();
     for source in AT_START_ONLY {
         assert_eq!(selections(*source, &case.facts, &case.settings), []);
         for moment in Moment::ALL {
@@ -115,7 +116,11 @@ fn an_identity_provider_without_a_replica_elsewhere() {
     let spread = with(&world, OtherPods, "/spec/nodeName", json!("worker1"));
     warns(&with(&spread, OtherPods, "/status/conditions/0/status", json!("False")), "", reason, &[]);
     warns(&with(&spread, OtherPods, "/metadata/namespace", json!("staging")), "", reason, &[]);
-    assert_depends_on(&world, OtherPods, "shop", "app.kubernetes.io/name=dex");
+    assert_depends_on(&world, OtherPods, "", "");
+    let mut large = world.case();
+    large.settings.workloads.capacity_max_nodes = 0;
+    let own = ("shop".to_owned(), "app.kubernetes.io/name=dex".to_owned());
+    assert!(selections(OtherPods, &large.facts, &large.settings).contains(&own));
 }
 
 #[test]
