@@ -27,7 +27,7 @@ rules:
     resources: [poddisruptionbudgets]
     verbs: [list]
   - apiGroups: [longhorn.io]
-    resources: [volumes, replicas, engines, settings, nodes, instancemanagers, volumeattachments, backups, systembackups, systemrestores]
+    resources: [volumes, replicas, engines, settings, nodes, instancemanagers, volumeattachments, backingimages, backups, systembackups, systemrestores]
     verbs: [list]
   - apiGroups: [postgresql.cnpg.io]
     resources: [clusters, backups]
@@ -288,6 +288,10 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list]
+  # the health of maint's replicas
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
   # the current leader
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -321,7 +325,7 @@ rules:
     resources: [poddisruptionbudgets]
     verbs: [list]
   - apiGroups: [longhorn.io]
-    resources: [volumes, replicas, engines, settings, nodes, instancemanagers, volumeattachments, backups, systembackups, systemrestores]
+    resources: [volumes, replicas, engines, settings, nodes, instancemanagers, volumeattachments, backingimages, backups, systembackups, systemrestores]
     verbs: [list]
   - apiGroups: [postgresql.cnpg.io]
     resources: [clusters, backups]
@@ -422,6 +426,10 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list]
+  # the health of maint's replicas
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
   # the current leader
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -431,7 +439,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
-  # halt and unhalt
+  # halt, unhalt and notify test
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [maint-control]
