@@ -1082,11 +1082,18 @@ spec:
                       description: A stable ID that receivers can use to drop duplicates.
                       type: string
                     kind:
-                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`."
+                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix`, `incident` or `halt`."
                       type: string
                     lastError:
                       description: The last delivery error, with secrets removed.
                       type: string
+                    messageIds:
+                      additionalProperties:
+                        type: string
+                      description: >-
+                        The ID of the message that shows the notification, for each receiver that edits
+                        its messages.
+                      type: object
                     pending:
                       description: Receivers for which delivery was attempted and has not succeeded.
                       items:
@@ -1105,9 +1112,17 @@ spec:
                           lastAttemptAt:
                             description: Time of the last attempt.
                             type: string
+                          lastError:
+                            description: The last error of this receiver, with secrets removed.
+                            type: string
                           nextAttemptAt:
                             description: Earliest time of the next attempt. Empty if maint has given up.
                             type: string
+                          obsolete:
+                            description: >-
+                              maint gave up because the notification had expired or a later one had replaced
+                              it.
+                            type: boolean
                           receiver:
                             description: Name of the receiver in the configuration.
                             type: string
@@ -1182,6 +1197,39 @@ spec:
                   - phase
                   type: object
                 type: array
+              waited:
+                description: What kept a pending unattended request from starting in the latest window.
+                nullable: true
+                properties:
+                  endsAt:
+                    default: ""
+                    description: When the window closes, RFC 3339 UTC.
+                    type: string
+                  gate:
+                    default: ""
+                    description: Gate of the main blocking finding. Empty if no gate blocked.
+                    type: string
+                  message:
+                    default: ""
+                    description: Its message, or what else the request waited for.
+                    type: string
+                  needsAction:
+                    default: false
+                    description: The cause does not resolve by itself.
+                    type: boolean
+                  object:
+                    default: ""
+                    description: The object of its first evidence.
+                    type: string
+                  opening:
+                    default: ""
+                    description: ID of the window occurrence.
+                    type: string
+                  reason:
+                    default: ""
+                    description: Reason of that finding.
+                    type: string
+                type: object
               warnings:
                 description: Problems that did not block the run.
                 items:
@@ -1298,7 +1346,7 @@ spec:
                 - round
                 type: object
               kind:
-                description: "`window`, `post-check` or `sweep`."
+                description: "`window`, `post-check`, `sweep` or `halt`."
                 type: string
               window:
                 description: The window occurrence that the report covers. Set for kind `window`.
@@ -1346,10 +1394,12 @@ spec:
                       type: string
                     type: array
                   cause:
-                    description: Why the post-check started or restarted.
+                    description: Why the post-check started or restarted, or who set the halt and why.
                     type: string
                   deadline:
-                    description: When a running post-check fails if it is not clear, RFC 3339 UTC.
+                    description: >-
+                      When a running post-check fails if it is not clear, or when the halt expires.
+                      RFC 3339 UTC.
                     nullable: true
                     type: string
                   findings:
@@ -1443,7 +1493,7 @@ spec:
                       no notification if it passes.
                     type: boolean
                   told:
-                    description: "The faults that were already reported in a notification: reasons, and paths as `server -> node`."
+                    description: "What was already reported in a notification: reasons, paths as `server -> node`, or the start of the halt."
                     items:
                       type: string
                     type: array
@@ -1456,6 +1506,9 @@ spec:
                 type: string
               mode:
                 description: The mode in effect when the report was created.
+                type: string
+              nextWindowAt:
+                description: When the next window opens, RFC 3339 UTC.
                 type: string
               outbox:
                 description: Queued notifications.
@@ -1515,11 +1568,18 @@ spec:
                       description: A stable ID that receivers can use to drop duplicates.
                       type: string
                     kind:
-                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix` or `incident`."
+                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix`, `incident` or `halt`."
                       type: string
                     lastError:
                       description: The last delivery error, with secrets removed.
                       type: string
+                    messageIds:
+                      additionalProperties:
+                        type: string
+                      description: >-
+                        The ID of the message that shows the notification, for each receiver that edits
+                        its messages.
+                      type: object
                     pending:
                       description: Receivers for which delivery was attempted and has not succeeded.
                       items:
@@ -1538,9 +1598,17 @@ spec:
                           lastAttemptAt:
                             description: Time of the last attempt.
                             type: string
+                          lastError:
+                            description: The last error of this receiver, with secrets removed.
+                            type: string
                           nextAttemptAt:
                             description: Earliest time of the next attempt. Empty if maint has given up.
                             type: string
+                          obsolete:
+                            description: >-
+                              maint gave up because the notification had expired or a later one had replaced
+                              it.
+                            type: boolean
                           receiver:
                             description: Name of the receiver in the configuration.
                             type: string
@@ -1654,6 +1722,9 @@ spec:
                       description: Seconds from the cordon to the end of the run, or to the time of the report.
                       format: int64
                       type: integer
+                    wasHeld:
+                      description: The run was held earlier and has continued since.
+                      type: boolean
                   required:
                   - message
                   - node
@@ -1678,17 +1749,20 @@ spec:
                       type: string
                     gate:
                       description: >-
-                        Gate of the first blocking finding. Empty if the node was never evaluated or
-                        was only waiting for its turn.
+                        Gate of the finding that kept the run from starting. Empty if the node was not
+                        evaluated or waited for its turn.
                       type: string
                     message:
-                      description: Message of the first blocking finding, or what the node was waiting for.
+                      description: Message of that finding, or what the node was waiting for.
                       type: string
+                    needsAction:
+                      description: The cause does not resolve by itself.
+                      type: boolean
                     node:
                       description: Name of the node.
                       type: string
                     reason:
-                      description: Reason of the first blocking finding.
+                      description: Reason of that finding.
                       type: string
                     record:
                       description: Name of the Maintenance.
