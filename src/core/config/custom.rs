@@ -112,6 +112,9 @@ pub struct PromQl {
     /// The result that passes.
     #[serde(default = "default_expect")]
     pub expect: Expect,
+    /// Credentials and the CA for the Prometheus.
+    #[serde(default, skip_serializing_if = "super::HttpAuth::is_empty")]
+    pub auth: super::HttpAuth,
 }
 
 crate::api::names! {
@@ -267,7 +270,9 @@ impl fmt::Display for CustomCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cel(cel) => write!(f, "`{}` on {}", cel.expression.trim(), cel.selection()),
-            Self::PromQl(PromQl { url, query, expect }) => write!(f, "`{}` returns {expect} at {url}", query.trim()),
+            Self::PromQl(PromQl { url, query, expect, .. }) => {
+                write!(f, "`{}` returns {expect} at {url}", query.trim())
+            }
             Self::Http(probe) if probe.contains.is_empty() => {
                 write!(f, "{} returns {}", probe.url_without_query(), probe.status)
             }

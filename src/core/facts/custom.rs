@@ -169,7 +169,9 @@ mod tests {
     }
 
     fn outcome(expect: Expect, status: u16, body: &str) -> &'static str {
-        let result = PromQl { url: String::new(), query: String::new(), expect }.evaluate(status, body.as_bytes());
+        let result =
+            PromQl { url: String::new(), query: String::new(), expect, auth: crate::config::HttpAuth::default() }
+                .evaluate(status, body.as_bytes());
         result.map_or("error", |faults| faults.first().map_or("passes", |(reason, _)| reason.as_str()))
     }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use maint_core::config::HttpAuth;
 use maint_core::config::custom::{Cel, CustomCheck, CustomGate, MAX_GATES};
 use maint_core::facts::custom::{self, AnyObject, CustomResult, CustomResults, MAX_ITEMS, MAX_NODES};
 use maint_core::facts::{FailureKind, Item, Listed, Node, Observation, Source as _};
@@ -59,12 +60,13 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let at = self.clock.now();
         let answer = match gate_query {
             CustomCheck::Http(_) | CustomCheck::PromQl(_) if self.results.is_some() => return Observation::NotAsked,
-            CustomCheck::Http(probe) => {
-                self.get(&probe.url, limit).await.map(|(status, body)| probe.evaluate(status, &body))
-            }
+            CustomCheck::Http(probe) => self
+                .get(&probe.url, &HttpAuth::default(), limit)
+                .await
+                .map(|(status, body)| probe.evaluate(status, &body)),
             CustomCheck::PromQl(query) => {
                 let url = format!("{}/api/v1/query?query={}", query.url.trim_end_matches('/'), escape(&query.query));
-                let got = self.get(&url, limit).await;
+                let got = self.get(&url, &query.auth, limit).await;
                 got.and_then(|(status, body)| query.evaluate(status, &body).map_err(|why| (FailureKind::Server, why)))
             }
             CustomCheck::Cel(gate_query) => match self.objects(&gate_query, limit).await {
@@ -79,8 +81,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         )
     }
 
-    async fn get(&self, url: &str, limit: Duration) -> Result<(u16, Vec<u8>), Failure> {
-        let got = self.clock.timeout(limit, self.fetch.get(url)).await;
+    async fn get(&self, url: &str, auth: &HttpAuth, limit: Duration) -> Result<(u16, Vec<u8>), Failure> {
+        let got = self.clock.timeout(limit, self.fetch.get_with(url, auth)).await;
         got.map_err(|elapsed| (FailureKind::Timeout, elapsed.to_string()))?.map_err(|why| (FailureKind::Transport, why))
     }
 

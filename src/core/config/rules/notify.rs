@@ -79,7 +79,13 @@ const fn has_two_credentials(auth: &HttpAuth) -> bool {
 pub(super) fn credentials(settings: &Settings) -> Violations {
     let tables = [("alerts", &settings.alerts.auth), ("kured", &settings.kured.auth)];
     let invalid = tables.into_iter().filter(|(_, auth)| has_two_credentials(auth));
-    invalid.map(|(table, _)| (path(&[table, "auth"]), TWO_CREDENTIALS.to_owned())).collect()
+    let mut paths: Vec<Vec<String>> = invalid.map(|(table, _)| path(&[table, "auth"])).collect();
+    for (index, gate) in settings.custom.iter().enumerate() {
+        if gate.promql.as_ref().is_some_and(|query| has_two_credentials(&query.auth)) {
+            paths.push(path(&["custom", &index.to_string(), "promql", "auth"]));
+        }
+    }
+    paths.into_iter().map(|at| (at, TWO_CREDENTIALS.to_owned())).collect()
 }
 
 /// Checks that silences have an Alertmanager and valid label names.
@@ -136,6 +142,7 @@ mod tests {
             ),
             ("kured.auth = {bearer_token_file = '/t', basic_auth_file = '/b'}", Some(TWO_CREDENTIALS)),
             ("alerts = {alertmanager = 'http://a', silences.enabled = true}", None),
+            ("custom = [{id = 'custom-a', promql = {url = 'http://p', query = 'up', auth.ca_file = '/ca'}}]", None),
             ("alerts.silences.enabled = true", Some("`alerts.alertmanager` is empty")),
             ("alerts.silences.node_labels = ['a-b']", Some("`a-b`, which is not a label name")),
         ];
