@@ -76,7 +76,7 @@ page:
   # With networkPolicy, the peers that may reach it.
   from: []
 
-# Objects for the Prometheus Operator.
+# A ServiceMonitor and alert rules for the Prometheus Operator, and a dashboard for Grafana's sidecar.
 monitoring:
   enabled: false
   # The labels by which your Prometheus selects them, such as {release: kube-prometheus-stack}.

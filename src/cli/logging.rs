@@ -17,11 +17,12 @@ pub enum LogProfile {
     Sim,
 }
 
-/// Initializes logging. It is quiet by default. `-v` enables info and `-vv` enables debug.
+/// Initializes logging. Only the service logs at info by default. `-v` enables info and `-vv` enables debug.
 pub fn init(verbose: u8, profile: LogProfile) {
     let level = match verbose {
         0 if profile == LogProfile::Sim => "off",
         0 if profile == LogProfile::Demo => "error",
+        0 if profile == LogProfile::Service => "warn,maint=info",
         0 => "warn",
         1 => "info",
         _ => "debug",

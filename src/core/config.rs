@@ -15,6 +15,7 @@ mod matrix;
 mod monitor;
 mod notify;
 mod parse;
+mod retention;
 mod rules;
 mod run;
 mod scope;
@@ -39,6 +40,7 @@ pub use matrix::MatrixSettings;
 pub use monitor::MonitorSettings;
 pub use notify::{Notify, ReceiverKind, ReceiverSettings, SecretSource, Severity};
 pub use parse::{ConfigError, ConfigErrors};
+pub use retention::Retention;
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
 pub(crate) use window::spelling::{kured_time, kured_weekday};
@@ -104,6 +106,8 @@ pub struct Settings {
     pub kured: KuredSettings,
     /// What the service monitors between runs.
     pub monitor: MonitorSettings,
+    /// How long the history is kept.
+    pub retention: Retention,
     /// Leader election timing.
     pub election: Election,
     /// Notification receivers.
@@ -145,6 +149,7 @@ impl Default for Settings {
             canary: Canary::default(),
             kured: KuredSettings::default(),
             monitor: MonitorSettings::default(),
+            retention: Retention::default(),
             election: Election::default(),
             notify: Notify::default(),
             gates: BTreeMap::new(),
@@ -155,6 +160,11 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// A hash of all values, which identifies the configuration in logs, metrics and runs.
+    pub fn hash(&self) -> String {
+        format!("{:016x}", crate::text::hash(&serde_json::to_string(self).unwrap_or_default()))
+    }
+
     /// Whether an enabled pod needs maint's own image, and that image is not known.
     pub fn lacks_own_image(&self) -> bool {
         let (action, sentinel, canary) = (&self.action.pod, &self.kured.sentinel, &self.canary);

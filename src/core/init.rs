@@ -84,6 +84,7 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         add_control_plane(&mut file, input, server, &servers);
     }
     add_components(&mut file, input.facts, nodes.len());
+    file.add("Finished runs and reports are deleted after this time. 0 keeps them.", "[retention]\ndays = 90");
     file.add(
         "Where maint sends notifications. The file holds a Slack webhook URL.",
         "# [[notify.slack]]\n# name = \"ops\"\n# url_file = \"/etc/maint/secrets/slack-url\"",

@@ -24,6 +24,7 @@ pub mod init;
 pub mod installation;
 pub mod kured;
 pub mod matrix;
+pub mod metrics;
 pub mod monitor;
 pub mod mutants;
 pub mod network;
@@ -33,6 +34,7 @@ pub mod post_check;
 pub mod preview;
 pub mod rbac;
 pub mod report;
+pub mod retention;
 #[cfg(test)]
 mod sample;
 pub mod selector;

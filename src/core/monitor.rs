@@ -1,14 +1,16 @@
 //! The leader's checks between runs: automatic post-checks and the periodic sweep of the matrix. This module is pure.
 //!
 //! `causes` detects boots and API server restarts that need a post-check. `post_check` drives the report from running
-//! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths, and
-//! `halts` announces a halt and its end.
+//! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths,
+//! `halts` announces a halt and its end, `dns` checks cluster DNS, and `conditions` derives the node conditions.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
 
 mod boots;
 mod causes;
+mod conditions;
+mod dns;
 mod halts;
 mod outages;
 mod post_check;
@@ -30,11 +32,14 @@ use crate::gates::NO_NODE;
 use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
 
 pub use boots::VerifiedBoot;
+pub use conditions::{CONDITION_REASON, ConditionChange, NodeCondition};
+pub use dns::DnsHealth;
 pub use reports::{acceptance, is_monitor_report, open, verdict_of};
 
-/// The sources that every poll reads, to detect a node or API server that returned, the runs in flight and a halt.
-const BASE_SOURCES: [SourceId; 4] =
-    [SourceId::Nodes, SourceId::ApiServers, SourceId::Maintenances, SourceId::ConfigMaps];
+/// The sources that every poll reads, to detect a node or API server that returned, the runs in flight, a halt and
+/// kured's lock.
+const BASE_SOURCES: [SourceId; 5] =
+    [SourceId::Nodes, SourceId::ApiServers, SourceId::Maintenances, SourceId::ConfigMaps, SourceId::DaemonSets];
 /// Poll interval in seconds while a result is pending.
 const FAST_POLL_SECONDS: i64 = 10;
 /// Upper limit, in seconds, to which cluster size extends the poll interval.
@@ -66,6 +71,10 @@ pub struct Step {
     pub expired: Option<MaintenanceReport>,
     /// The `kubelet-reachability` finding for a sweep, used to track when a failure started.
     pub finding: Option<Finding>,
+    /// The result of the DNS check, if one was due.
+    pub dns: Option<DnsHealth>,
+    /// The node conditions to write.
+    pub conditions: Vec<ConditionChange>,
     /// Time until the next poll.
     pub next_poll_in: Duration,
 }
@@ -76,6 +85,7 @@ pub struct MonitorState {
     outages: outages::Outages,
     settling: post_check::Settling,
     sweeps: sweep::Sweeps,
+    dns: dns::DnsChecks,
 }
 
 impl MonitorState {
@@ -87,6 +97,7 @@ impl MonitorState {
         now: Timestamp,
     ) -> BTreeSet<SourceId> {
         let mut required = BTreeSet::from(BASE_SOURCES);
+        required.extend(self.dns.sources(settings, now));
         if open(reports, ReportKind::PostCheck).is_some() {
             required.extend(sources(settings));
         }
@@ -102,6 +113,7 @@ impl MonitorState {
         let causes = causes::find(input, &mut next.outages);
         let checked = post_check::step(input, &causes, &mut next.settling);
         let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|(_, status)| status));
+        let (dns, dns_report) = next.dns.step(input).unzip();
         let verified_boots = boots::to_annotate(input);
         let is_pending =
             next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_failed(status));
@@ -118,12 +130,15 @@ impl MonitorState {
                 .into_iter()
                 .chain(swept)
                 .chain(halts::step(input))
+                .chain(dns_report.flatten())
                 .filter(is_changed)
                 .map(stamped)
                 .collect(),
             verified_boots,
             expired: reports::expired(input).cloned(),
             finding,
+            dns,
+            conditions: conditions::changes(input),
             next_poll_in: Duration::from_secs(seconds.max(1).unsigned_abs()),
         };
         (step, next)

@@ -150,6 +150,12 @@ const SERVICE: &[Row] = &[
     ),
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "watch"], "refresh a Maintenance and react to its changes"),
     (CLUSTER, all("", "nodes"), &["patch"], "cordon, uncordon and annotate nodes, guarded by resourceVersion"),
+    (
+        CLUSTER,
+        all("", "nodes/status"),
+        &["patch"],
+        "node conditions such as MaintenanceInProgress; runs work without it",
+    ),
     (CLUSTER, all("", "pods/eviction"), &["create"], "drain; pods are never deleted"),
     (CLUSTER, all(names::GROUP, "maintenances"), &["create"], "record a reboot request"),
     (
@@ -161,7 +167,8 @@ const SERVICE: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenances/status"), &["update"], "the state of a run"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["create"], "reports and post-checks"),
     (CLUSTER, all(names::GROUP, "maintenancereports/status"), &["update"], "reports and post-checks"),
-    (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "delete old post-checks and sweeps that are clear"),
+    (CLUSTER, all(names::GROUP, "maintenances"), &["delete"], "delete finished runs, only if [retention] is set"),
+    (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "delete old reports"),
     (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot restrict create by name"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get", "update"], "the leader's Lease"),
     (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot restrict create by name"),
@@ -321,7 +328,7 @@ mod tests {
             match permission.target {
                 RuleTarget::Resource { group, resource, names } => {
                     assert!(!never.contains(&resource) && group != "*", "{permission:?}");
-                    let deletes = permission.verbs.contains(&"delete") && resource != "maintenancereports";
+                    let deletes = permission.verbs.contains(&"delete") && group != names::GROUP;
                     assert!(
                         !deletes || matches!(permission.scope, RbacScope::Namespace(ACTIONS | names::CANARY)),
                         "{permission:?}"

@@ -8,6 +8,7 @@
 mod cached_facts;
 mod dns;
 mod evictions;
+mod housekeeping;
 mod manager;
 mod monitor;
 mod outbox;

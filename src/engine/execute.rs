@@ -78,7 +78,7 @@ impl<C: Calls> KubeFenced<C> {
         let response = self.calls.call(method.clone(), path, form, body).await;
         match &response {
             Ok(_) => tracing::debug!(%method, path, "write succeeded"),
-            Err(error) => tracing::info!(%method, path, category = error.category(), %error, "write failed"),
+            Err(error) => tracing::debug!(%method, path, category = error.category(), %error, "write failed"),
         }
         response
     }

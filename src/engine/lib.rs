@@ -16,6 +16,7 @@ pub mod client;
 pub mod controller;
 pub mod execute;
 pub mod leader;
+pub mod metrics;
 pub mod notify;
 pub mod observe;
 pub mod ports;

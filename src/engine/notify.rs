@@ -1,11 +1,10 @@
-//! Delivers notifications from outboxes to receivers, at least once. It also maintains Alertmanager silences, posts
-//! Events and exports metrics.
+//! Delivers notifications from outboxes to receivers, at least once. It also maintains Alertmanager silences and
+//! posts Events.
 //!
 //! Delivery never blocks or fails a run. Outboxes are submitted without waiting, and the only writer of each object
 //! collects the results. `maint_core::report::delivery` decides what to send and when.
 
 mod events;
-mod metrics;
 mod outboxes;
 mod providers;
 mod queues;
@@ -15,7 +14,6 @@ mod silences;
 mod tests;
 
 pub use events::{EventCounts, EventPoster, EventSink, Events};
-pub use metrics::Metrics;
 pub use outboxes::{Delivery, OutboxOwner};
 pub use providers::check_templates;
 pub use queues::{Notification, NotificationSender};

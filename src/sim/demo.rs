@@ -119,6 +119,12 @@ impl<'a> Demo<'a> {
         &self.sim.base.settings
     }
 
+    /// What `/metrics` of each replica returns.
+    pub fn metrics(&self) -> Vec<String> {
+        let replicas = self.sim.base.health.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        replicas.values().filter_map(|health| health.metrics().text().ok()).collect()
+    }
+
     /// Runs the scenario, then keeps the cluster running until [`DemoOutput::finished`] completes.
     /// Fails if the output or a listener fails.
     pub async fn run(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {

@@ -58,6 +58,31 @@ fn the_configuration_is_the_shipped_one() {
     assert_or_bless(&root().join("deploy/base/maint.toml"), &read_text(&root().join("config/maint.toml")));
 }
 
+/// Helm cannot load files outside the chart, so it needs copies.
+#[test]
+fn the_chart_has_the_rules_and_the_dashboard() {
+    for name in ["prometheusrule.yaml", "dashboard.json"] {
+        let text = read_text(&root().join("deploy/monitoring").join(name));
+        assert_or_bless(&root().join("deploy/chart/generated").join(name), &text);
+    }
+}
+
+/// The `spec` of the PrometheusRule, which is also a rule file.
+pub fn alert_rules() -> Value {
+    documents(&root().join("deploy/monitoring/prometheusrule.yaml"))[0]["spec"].take()
+}
+
+#[test]
+fn every_alert_has_a_runbook_and_never_blocks_a_run() {
+    for rule in alert_rules()["groups"][0]["rules"].as_array().expect("rules") {
+        // Gate `alerts` and the silences leave out alerts with this prefix.
+        assert!(rule["alert"].as_str().is_some_and(|name| name.starts_with("Maint")), "{rule}");
+        let command: Vec<&str> = rule["annotations"]["runbook"].as_str().expect("a command").split(' ').collect();
+        let run = maint(&command[1..]);
+        assert!(run.code == 0 && !run.stdout.is_empty(), "{run}");
+    }
+}
+
 #[test]
 fn every_manifest_parses_and_has_a_kind() {
     for path in manifests() {

@@ -25,6 +25,7 @@ mod health;
 mod inputs;
 mod installation;
 mod live;
+mod logs;
 mod notify;
 #[cfg(target_os = "linux")]
 mod page;

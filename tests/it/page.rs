@@ -60,7 +60,7 @@ impl Demo {
             let event: Value = serde_json::from_str(&line).expect(&line);
             let fields = event.get("fields").unwrap_or(&event);
             addresses.extend(fields["address"].as_str().filter(|_| event["level"] == "INFO").map(str::to_owned));
-            if fields["message"] == "Listening" {
+            if fields["message"] == "listening" {
                 break;
             }
         }

@@ -4,5 +4,6 @@ mod alertmanager;
 #[cfg(target_os = "linux")]
 mod chromium;
 mod helm;
+mod prometheus;
 #[cfg(target_os = "linux")]
 mod terminal;

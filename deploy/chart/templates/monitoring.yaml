@@ -13,4 +13,22 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  {{- include "maint.metadata" (list $ "maint") | nindent 2 }}
+    {{- with .Values.monitoring.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  {{- (.Files.Get "generated/prometheusrule.yaml" | fromYaml).spec | toYaml | nindent 2 }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "maint.metadata" (list $ "maint-dashboard") | nindent 2 }}
+    grafana_dashboard: "1"
+data:
+  maint.json: {{ .Files.Get "generated/dashboard.json" | toJson }}
 {{- end }}

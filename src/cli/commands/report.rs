@@ -89,6 +89,7 @@ impl Report {
                 (kind, "the service has run no post-check; to run one: maint post-check")
             }
             Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt"),
+            Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault"),
             _ => return None,
         };
         if self.accept.is_some() {

@@ -12,10 +12,13 @@ macro_rules! operations {
 const OPERATIONS: &[(&str, &str)] = operations![
     "broken-pair",
     "custom-gates",
+    "failing-receiver",
     "faulted-volumes-after-address-change",
     "halt",
     "inert-hpa",
     "lost-lock",
+    "no-leader",
+    "overdue-reboot",
     "stuck-drain",
 ];
 

@@ -141,6 +141,8 @@ names! {
         Incident = "incident",
         /// A halt started or ended.
         Halt = "halt",
+        /// Cluster DNS has a fault outside a run, or has recovered.
+        Dns = "dns",
     }
 }
 

@@ -18,6 +18,10 @@ pub struct MonitorSettings {
     pub reminder_seconds: i64,
     /// Days after which a reboot request that still waits is overdue. 0 means never.
     pub overdue_days: u32,
+    /// Minimum seconds between checks of the DNS replicas and their autoscaler. 0 disables them.
+    pub dns_seconds: i64,
+    /// Whether the leader sets the node lifecycle conditions.
+    pub node_conditions: bool,
 }
 
 impl Default for MonitorSettings {
@@ -29,6 +33,8 @@ impl Default for MonitorSettings {
             sweep_seconds: 300,
             reminder_seconds: 14_400,
             overdue_days: 7,
+            dns_seconds: 300,
+            node_conditions: true,
         }
     }
 }

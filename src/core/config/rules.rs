@@ -75,6 +75,7 @@ pub(super) const RULES: &[Rule] = &[
                 ("look_seconds", s.monitor.look_seconds, 1),
                 ("sweep_seconds", s.monitor.sweep_seconds, 0),
                 ("reminder_seconds", s.monitor.reminder_seconds, 0),
+                ("dns_seconds", s.monitor.dns_seconds, 0),
             ];
             let invalid = times.into_iter().filter(|(_, value, min)| !(*min..=MAX_TIMEOUT).contains(value));
             invalid
@@ -82,6 +83,14 @@ pub(super) const RULES: &[Rule] = &[
                     (path(&["monitor", key]), format!("is {value}, expected {min} to {MAX_TIMEOUT}"))
                 })
                 .collect()
+        },
+    },
+    Rule {
+        help: "notifications and reports need the records of the last days; 0 keeps all",
+        check: |s| {
+            let (days, min) = (s.retention.days, super::Retention::MIN_DAYS);
+            let problem = || (path(&["retention", "days"]), format!("is {days}, expected 0 or at least {min}"));
+            if (1..min).contains(&days) { vec![problem()] } else { Vec::new() }
         },
     },
     Rule {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Condition, Fields, Malformed, Metadata, TriState};
 use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Strategy, Trigger, Verdict, names};
 
 /// A Maintenance.
@@ -37,6 +37,8 @@ pub struct Maintenance {
     pub step_started: Option<Timestamp>,
     /// `status.heldAt`: when it was last held.
     pub held_at: Option<Timestamp>,
+    /// The condition `Drained`. It is unknown for a run that does not drain.
+    pub drained: TriState,
     /// For a pending run, the start time of each finding, keyed by gate, reason and first object.
     pub waits_since: Vec<((String, String, String), Timestamp)>,
     /// The namespaces of `status.workloads`.
@@ -82,6 +84,9 @@ impl Source for Maintenance {
         let waiting = status.as_ref().filter(|_| phase == Some("Pending"));
         let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
         let workloads = status.as_ref().map_or(Ok(Vec::new()), |status| status.objects("workloads"))?;
+        // No gate reads the conditions, so invalid ones do not make the run unreadable.
+        let conditions = status.as_ref().and_then(|status| Condition::list(status).ok()).unwrap_or_default();
+        let drained = conditions.iter().find(|condition| condition.kind == "Drained");
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
@@ -94,6 +99,7 @@ impl Source for Maintenance {
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,
+            drained: drained.map_or(TriState::Unknown, |condition| condition.status),
             waits_since: findings.iter().filter_map(finding_start).collect(),
             workload_namespaces: workloads
                 .iter()
@@ -125,9 +131,9 @@ pub struct MaintenanceReport {
 }
 
 impl MaintenanceReport {
-    /// Whether this is a post-check or sweep that is not clear.
+    /// Whether this is a post-check, sweep or DNS check that is not clear.
     pub fn is_open(&self) -> bool {
-        matches!(self.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))
+        matches!(self.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep | ReportKind::Dns))
             && self.verdict.as_deref() != Some(Verdict::Clear.as_str())
     }
 }

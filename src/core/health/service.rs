@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
-use crate::api::{Document, Halt, NextStep, is_expired, names};
+use crate::api::{Document, Halt, NextStep, ReportKind, is_expired, names};
 use crate::config::Settings;
 use crate::facts::{Facts, FailureKind, Item, Lease, MaintenanceReport, Observation, Pod};
 use crate::text::{count, quoted};
@@ -138,7 +138,8 @@ fn failed_check(report: &MaintenanceReport) -> Option<Problem> {
         Some(by) => (Level::Warning, format!("accepted by {by}")),
         None => (Level::Broken, String::new()),
     };
-    let summary = format!("UNHEALTHY: the {} failed", report.kind);
+    let what = if report.kind == ReportKind::Dns.as_str() { "DNS check" } else { &report.kind };
+    let summary = format!("UNHEALTHY: the {what} failed");
     let problem = Problem::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
     Some(problem.detail(&report.message).detail(accepted).since(Some(report.created)))
 }

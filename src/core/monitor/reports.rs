@@ -21,7 +21,10 @@ pub(super) type Update = (MaintenanceReport, MaintenanceReportStatus);
 
 /// Whether the monitor writes this kind of report.
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
-    matches!(report.spec.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep | ReportKind::Halt))
+    matches!(
+        report.spec.kind.parse(),
+        Ok(ReportKind::PostCheck | ReportKind::Sweep | ReportKind::Halt | ReportKind::Dns)
+    )
 }
 
 /// The report's verdict, or `None` while it is running. An unrecognized value counts as unknown.
@@ -113,7 +116,7 @@ pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new:
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
     let is_expired =
         |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
-    [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Halt].into_iter().find_map(|kind| {
+    [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Halt, ReportKind::Dns].into_iter().find_map(|kind| {
         let mut clear: Vec<_> =
             of_kind(input.reports, kind).filter(|one| verdict_of(one) == Some(Verdict::Clear)).collect();
         clear.sort_by_key(|report| &report.metadata.creation_timestamp);

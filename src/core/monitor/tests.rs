@@ -1,5 +1,8 @@
 //! Tests of the monitor on sequences of cluster observations. `maint-sim` simulates full power cycles.
 
+mod conditions;
+mod dns;
+
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 

@@ -156,6 +156,7 @@ fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
     let strategy = if chosen == Some(Strategy::Drain) { Strategy::Drain } else { scope.strategy };
     run.status.strategy = strategy.into();
     run.status.reboots = scope.reboots;
+    run.status.config_hash = run.input.settings.hash();
     run.status.limits = Some(Limits {
         drain_seconds: settings.drain_timeout_seconds,
         handover_seconds: settings.handover_timeout_seconds,

@@ -128,6 +128,23 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, 
     routine_retry.unwrap_or(Next::Nothing)
 }
 
+/// The entries that `receiver` still has to get.
+pub fn queued<'a>(
+    outbox: &'a [OutboxEntry],
+    receiver: &str,
+    subscription: Subscription,
+    now: Timestamp,
+) -> Vec<&'a OutboxEntry> {
+    let is_queued = |(index, entry): &(usize, &OutboxEntry)| {
+        let is_open = match entry.pending.iter().find(|pending| pending.receiver == receiver) {
+            Some(pending) => !pending.given_up,
+            None => !matches!(first_attempt(entry, now), FirstAttempt::Settled),
+        };
+        is_open && !is_delivered(entry, receiver) && subscription.includes(entry, &outbox[..*index])
+    };
+    outbox.iter().enumerate().filter(is_queued).map(|(_, entry)| entry).collect()
+}
+
 /// The entry's severity, but at least a warning if the user has to act. An unknown severity counts as critical.
 pub fn urgency(entry: &OutboxEntry) -> Severity {
     let severity = entry.severity.parse().unwrap_or(Severity::Critical);

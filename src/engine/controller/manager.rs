@@ -10,6 +10,7 @@ use maint_core::config::Settings;
 use maint_core::plan::{self, LeaderPlacement};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinHandle;
+use tracing::Instrument as _;
 
 use super::dns::DnsWatch;
 use super::evictions::Evictions;
@@ -93,7 +94,7 @@ where
         let (changed, mut changes) = mpsc::channel::<WakeTarget>(256);
         let watching = [self.watch_records(changed.clone()), self.watch_locks(changed.clone())];
         let annotation_poller = self.watch_annotations();
-        let mut include_finished = true;
+        let (mut include_finished, mut is_first) = (true, true);
         let ended = loop {
             include_finished |= self.dispatcher.delivery.has_room_again();
             let listed = tokio::select! {
@@ -105,6 +106,9 @@ where
             let wait = match listed {
                 Ok(records) => {
                     include_finished = false;
+                    if std::mem::take(&mut is_first) {
+                        self.sinks.metrics.update_runs(|runs| runs.restore(&records));
+                    }
                     self.start_reconcilers(&records, &mut running, &start, &finished_signal);
                     RESYNC_INTERVAL
                 }
@@ -188,8 +192,10 @@ where
                 rejection: None,
             };
             let finished_signal = Arc::clone(finished_signal);
+            let (node, term) = (&record.spec.node_name, self.guard.term().0);
+            let span = tracing::info_span!(parent: None, "run", maintenance = name, node, term);
             let handle = self.env.tasks.spawn(async move {
-                let end = reconciler.run().await;
+                let end = reconciler.run().instrument(span).await;
                 // Wake the manager, so that it removes this task or restarts it.
                 finished_signal.notify_one();
                 end
@@ -296,7 +302,7 @@ async fn reap(running: &mut BTreeMap<String, RunningReconciler>) -> Option<Contr
             Ok(Some(ReconcilerEnd::Superseded)) => return Some(ControllerEnd::Superseded),
             Ok(Some(ReconcilerEnd::LeaseLost) | None) => return Some(ControllerEnd::LeaseLost),
             Ok(Some(ReconcilerEnd::HandOver)) => return Some(ControllerEnd::HandOver),
-            Ok(Some(end)) => tracing::info!(record = name, ?end, "reconciler finished"),
+            Ok(Some(end)) => tracing::debug!(record = name, ?end, "reconciler finished"),
             // A panic ends only that reconciler. The next list restarts it.
             Err(error) => tracing::error!(record = name, %error, "reconciler panicked"),
         }

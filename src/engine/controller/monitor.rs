@@ -10,17 +10,21 @@ use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
 use maint_core::report::events;
 use maint_core::state::ObservedState;
 use maint_core::state::receivers::ReceiverKeys;
+use maint_core::{metrics, retention};
 use tokio::sync::Notify;
 
+use super::housekeeping::Housekeeping;
 use super::report_outboxes::ReportOutboxes;
 use super::watch::{WatchTarget, Watches, watch};
 use super::{Ports, ReportContext, Sinks};
 use crate::execute::WriteError;
-use crate::notify::Metrics;
+use crate::metrics::Group;
 use crate::ports::{Observe, Wanted};
 
 /// Delay after a failure to record a delivery.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
+/// Delay after a node changed while its conditions were written.
+const CONFLICT_DELAY: Duration = Duration::from_secs(5);
 /// Minimum interval between polls.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long after a poll nodes may be marked as verified. The poll showed that there was no halt.
@@ -38,8 +42,6 @@ pub struct Monitor<O, F, R> {
     pub watches: Option<Arc<dyn Watches>>,
     /// The destinations of Events and observations.
     pub sinks: Sinks,
-    /// The values that `/metrics` exports.
-    pub metrics: Arc<Metrics>,
 }
 
 impl<O: Observe, F, R> Monitor<O, F, R> {
@@ -65,8 +67,9 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
     async fn poll_loop(&self, servers_changed: &Notify) {
         let (clock, mut memory, mut outboxes) =
             (&self.context.clock, MonitorState::default(), ReportOutboxes::default());
+        let mut housekeeping = Housekeeping::default();
         loop {
-            let wait = self.poll(&mut memory, &mut outboxes).await.unwrap_or_else(|error| {
+            let wait = self.poll(&mut memory, &mut outboxes, &mut housekeeping).await.unwrap_or_else(|error| {
                 tracing::warn!(category = error.category(), %error, "failed to run post-checks and sweeps");
                 let no_response =
                     matches!(error, WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. });
@@ -78,6 +81,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
                     biased;
                     () = clock.sleep_until(next) => break,
                     () = servers_changed.notified() => next = soonest,
+                    () = self.sinks.run_changed.notified() => next = soonest,
                     () = outboxes.wait_for_result() => if self.reports(&mut outboxes).await.is_err() {
                         next = next.min(clock.instant() + RETRY_DELAY);
                     },
@@ -86,20 +90,24 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         }
     }
 
-    /// Lists the monitor's reports and records their delivery results.
+    /// Lists all reports, and records the delivery results of the monitor's.
     async fn reports(&self, outboxes: &mut ReportOutboxes) -> Result<Vec<MaintenanceReport>, WriteError> {
         let mut reports = self.context.reports.list().await?;
-        reports.retain(monitor::is_monitor_report);
         outboxes.retain_existing(&reports);
-        for report in &mut reports {
+        for report in reports.iter_mut().filter(|report| monitor::is_monitor_report(report)) {
             outboxes.deliver(&self.context, report).await?;
         }
-        self.metrics.set_reports(&reports);
+        self.sinks.metrics.set(Group::Reports, metrics::of_reports(&reports));
         Ok(reports)
     }
 
     /// Polls once and returns the delay until the next poll.
-    async fn poll(&self, memory: &mut MonitorState, outboxes: &mut ReportOutboxes) -> Result<Duration, WriteError> {
+    async fn poll(
+        &self,
+        memory: &mut MonitorState,
+        outboxes: &mut ReportOutboxes,
+        housekeeping: &mut Housekeeping,
+    ) -> Result<Duration, WriteError> {
         let (ReportContext { clock, guard, .. }, settings) = (&self.context, &*self.settings);
         let reports = self.reports(outboxes).await?;
         let sources = memory.required_sources(&reports, settings, clock.now());
@@ -112,8 +120,12 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
             let _ = self.sinks.receiver_keys.try_send(keys);
         }
         if let Some(matrix) = facts.matrix.known() {
-            self.metrics.set_matrix(matrix);
+            self.sinks.metrics.set(Group::Matrix, metrics::of_matrix(matrix));
         }
+        if let Some(dns) = &step.dns {
+            self.sinks.metrics.set(Group::Dns, metrics::of_dns(dns));
+        }
+        self.sinks.metrics.set(Group::Cluster, metrics::of_cluster(&facts, settings, now));
         if step.finding.is_some() {
             self.sinks.pending_state.add(ObservedState::of(
                 &facts,
@@ -131,12 +143,11 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         if !step.reports.is_empty() {
             self.reports(outboxes).await?;
         }
-        if let Some(report) = &step.expired
-            && let Err(error) = self.context.reports.delete(guard, report).await
-        {
-            tracing::warn!(category = error.category(), %error, "failed to delete an expired report");
-        }
-        Ok(step.next_poll_in)
+        let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions).await;
+        let mut expired = retention::expired_reports(&reports, settings, now);
+        expired.extend(&step.expired);
+        housekeeping.delete(&self.context, &retention::expired_runs(&facts, settings, now), &expired).await;
+        Ok(if has_conflict { step.next_poll_in.min(CONFLICT_DELAY) } else { step.next_poll_in })
     }
 
     async fn write(&self, report: &MaintenanceReport, status: &MaintenanceReportStatus) -> Result<(), WriteError> {
@@ -169,7 +180,12 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         let until = clock.instant() + VERIFY_WITHIN;
         for verification in verifications {
             match reports.mark_verified(guard, verification).await {
-                Ok(()) | Err(WriteError::Conflict(_) | WriteError::NotFound(_)) => {}
+                Ok(()) => tracing::info!(
+                    node = verification.node,
+                    boot_id = verification.boot_id,
+                    "marked the boot as verified"
+                ),
+                Err(WriteError::Conflict(_) | WriteError::NotFound(_)) => {}
                 Err(error) => {
                     tracing::warn!(node = verification.node, category = error.category(), %error, "failed to mark the node as verified");
                 }

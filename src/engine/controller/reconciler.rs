@@ -201,14 +201,16 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         let record = match self.ports.records.get(&self.name).await {
             Ok(Some(record)) => record,
             Ok(None) => {
+                self.recorder.record_read(&self.name, None);
                 self.outbox.track(None, self.clock.now());
                 return Requeue::End(ReconcilerEnd::Gone);
             }
             Err(error) => {
-                tracing::warn!(record = self.name, %error, "failed to read the Maintenance");
+                tracing::warn!(%error, "failed to read the Maintenance");
                 return Requeue::Retry;
             }
         };
+        self.recorder.record_read(&self.name, Some(&record));
         let term = self.guard.term().0;
         if record.status.as_ref().is_some_and(|status| status.term > term) {
             return Requeue::End(ReconcilerEnd::Superseded);
@@ -301,7 +303,6 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 // A completed delivery wakes the reconciler earlier.
                 return Some(Requeue::Retry);
             }
-            tracing::info!(record = self.name, node = record.spec.node_name, act = effect.as_str(), "applying effect");
             if matches!(effect, Effect::Evict(_)) {
                 continue;
             }
@@ -314,9 +315,10 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 self.count_rejection(pod, result.as_ref().err());
             }
             if let Err(error) = result {
-                tracing::info!(record = self.name, act = effect.as_str(), category = error.category(), %error, "failed to apply effect");
+                tracing::info!(effect = effect.as_str(), category = error.category(), %error, "failed to apply effect");
                 return Some(Requeue::Retry);
             }
+            tracing::info!(effect = effect.as_str(), "wrote to the cluster");
         }
         None
     }
@@ -414,19 +416,15 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         match self.ports.fenced.write_status(&self.guard, &record, &status).await {
             Ok(written) => {
                 *last_write = Some(self.clock.instant());
-                let after = written.phase();
-                if before != after {
-                    tracing::info!(record = self.name, node = record.spec.node_name, %before, %after, why = status.message, "phase changed");
-                    if after.is_terminal() {
-                        self.finished.notify_one();
-                    }
+                if written.phase().is_terminal() && !before.is_terminal() {
+                    self.finished.notify_one();
                 }
                 self.outbox.track(Some(&written), self.clock.now());
                 Ok(written)
             }
             // Another client may have written first. Read again and decide again instead of overwriting.
             Err(error) => {
-                tracing::info!(record = self.name, category = error.category(), %error, "failed to write the Maintenance status");
+                tracing::info!(category = error.category(), %error, "failed to write the Maintenance status");
                 Err(Requeue::Retry)
             }
         }

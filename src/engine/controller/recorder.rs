@@ -1,19 +1,21 @@
-//! Records a reconciler's side outputs: observations for `maint-state`, and Events. Neither blocks the run.
+//! Records a reconciler's side outputs: logs, metrics, Events and observations for `maint-state`. None blocks the run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::Phase;
+use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::plan::Step;
 use maint_core::report::events;
 use maint_core::state::ObservedState;
 use maint_core::state::receivers::ReceiverKeys;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 use super::state_writer::PendingState;
+use crate::metrics::Metrics;
 use crate::notify::Events;
 
 /// A handle to the destinations of Events and observations.
@@ -25,6 +27,10 @@ pub struct Sinks {
     pub pending_state: Arc<PendingState>,
     /// Passes what the monitor has read on to [`ReceiverChecks`](super::ReceiverChecks).
     pub receiver_keys: mpsc::Sender<ReceiverKeys>,
+    /// The values that `/metrics` exports.
+    pub metrics: Arc<Metrics>,
+    /// Wakes the monitor when the conditions of a node may have changed.
+    pub run_changed: Arc<Notify>,
 }
 
 /// Records the Events and observations of one reconciler.
@@ -45,9 +51,25 @@ impl Recorder {
         self.sinks.pending_state.add(ObservedState::of(facts, evaluation, settings, now));
     }
 
-    /// Posts the Events for a status change from `old` to the status of `record`.
+    /// Records a Maintenance as it was read, or that it is gone.
+    pub(super) fn record_read(&self, name: &str, record: Option<&Maintenance>) {
+        self.sinks.metrics.update_runs(|runs| match record {
+            Some(record) => runs.observe(record),
+            None => {
+                runs.remove(name);
+                Vec::new()
+            }
+        });
+    }
+
+    /// Logs and counts a status change from `old` to the status of `record`, and posts its Events.
     pub(super) fn record_status(&mut self, old: Option<&MaintenanceStatus>, record: &Maintenance, now: Timestamp) {
         let Some(status) = &record.status else { return };
+        self.sinks.metrics.update_runs(|runs| runs.observe(record));
+        log_changes(old, status);
+        if old.is_none_or(|old| old.phase != status.phase) && changes_conditions(record.phase()) {
+            self.sinks.run_changed.notify_one();
+        }
         for note in events::changes(record, old, status) {
             self.sinks.events.offer(note);
         }
@@ -61,5 +83,29 @@ impl Recorder {
             }
             self.posted_counts.insert(name, count);
         }
+    }
+}
+
+/// Whether entering this phase usually sets or removes a node condition.
+const fn changes_conditions(phase: Phase) -> bool {
+    matches!(phase, Phase::Pending | Phase::Draining | Phase::Acting | Phase::Settling) || phase.is_terminal()
+}
+
+/// Logs the gates that started or stopped blocking, and the new entries of the timeline.
+fn log_changes(old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) {
+    fn blocking(status: &MaintenanceStatus) -> Vec<&FindingRecord> {
+        status.findings.iter().filter(|finding| finding.blocks()).collect()
+    }
+    let (before, after) = (old.map(blocking).unwrap_or_default(), blocking(new));
+    for FindingRecord { gate, status, reason, message, .. } in &after {
+        if !before.iter().any(|known| (&known.gate, &known.reason) == (gate, reason)) {
+            tracing::info!(gate, status, reason, detail = message, "gate blocks");
+        }
+    }
+    for cleared in before.iter().filter(|known| after.iter().all(|finding| finding.gate != known.gate)) {
+        tracing::info!(gate = cleared.gate, "gate no longer blocks");
+    }
+    for entry in new.timeline.iter().filter(|entry| old.is_none_or(|old| !old.timeline.contains(entry))) {
+        tracing::info!(phase = %entry.phase, "{}", entry.message);
     }
 }

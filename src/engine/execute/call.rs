@@ -26,6 +26,8 @@ pub enum BodyFormat {
     Merge,
     /// A JSON patch (RFC 6902).
     Patch,
+    /// A strategic merge patch, which merges lists by key.
+    Strategic,
 }
 
 impl BodyFormat {
@@ -35,6 +37,7 @@ impl BodyFormat {
             Self::Json => "application/json",
             Self::Merge => "application/merge-patch+json",
             Self::Patch => "application/json-patch+json",
+            Self::Strategic => "application/strategic-merge-patch+json",
         }
     }
 }

@@ -52,9 +52,9 @@ impl<C: Calls> KubeFenced<C> {
         };
         match &answer {
             EvictionResponse::Accepted | EvictionResponse::Gone => {
-                tracing::debug!(namespace, name, answer = answer.category(), "evicted the pod");
+                tracing::info!(namespace, pod = name, answer = answer.category(), "evicted the pod");
             }
-            other => tracing::info!(namespace, name, answer = other.category(), ?other, "eviction failed"),
+            other => tracing::info!(namespace, pod = name, answer = other.category(), ?other, "eviction failed"),
         }
         Ok(answer)
     }

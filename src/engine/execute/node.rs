@@ -3,6 +3,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Time, names};
+use maint_core::monitor::{CONDITION_REASON, ConditionChange};
 use maint_core::plan::{Effect, NodeCleanup};
 use serde_json::{Value, json};
 
@@ -45,6 +46,17 @@ fn release_patch(resource_version: &str, cleanup: &NodeCleanup) -> Value {
 pub(super) fn verified_patch(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
     let proven = json!({"bootID": boot_id, "at": Time::from(at)}).to_string();
     json!({"metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}}})
+}
+
+/// Builds the strategic merge patch that changes a node's conditions and leaves the kubelet's alone.
+pub(super) fn conditions_patch(change: &ConditionChange) -> Value {
+    let (at, message) = (Time::from(change.at), format!("see `maint show {}`", change.node));
+    let set = change.set.iter().map(|kind| {
+        json!({"type": kind, "status": "True", "reason": CONDITION_REASON, "message": message, "lastTransitionTime": at})
+    });
+    let conditions: Vec<Value> =
+        set.chain(change.remove.iter().map(|kind| json!({"type": kind, "$patch": "delete"}))).collect();
+    json!({"metadata": {"resourceVersion": change.resource_version}, "status": {"conditions": conditions}})
 }
 
 #[cfg(test)]

@@ -1,15 +1,16 @@
-//! Reads and writes MaintenanceReports, and marks nodes as verified. Only the leader writes.
+//! The leader's writes between runs: reports, verified boots, node conditions and the removal of expired runs.
 
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use http::Method;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
-use maint_core::monitor::VerifiedBoot;
+use maint_core::facts::Metadata;
+use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{BodyFormat, Calls, KubeCalls, WRITE_LIMIT, WriteError, name_in, node, page_of};
+use super::{BodyFormat, Calls, KubeCalls, RECORDS, WRITE_LIMIT, WriteError, name_in, node, page_of};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
@@ -60,6 +61,16 @@ pub trait Reports: Send + Sync {
         guard: &'a LeaseGuard,
         verification: &'a VerifiedBoot,
     ) -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Changes a node's conditions, guarded by its resourceVersion.
+    fn set_conditions<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        change: &'a ConditionChange,
+    ) -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Deletes a finished Maintenance, guarded by its uid.
+    fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>>;
 }
 
 /// Implements [`Reports`] through [`Calls`], backed by a kube client or a fake.
@@ -192,6 +203,26 @@ impl<C: Calls> Reports for KubeReports<C> {
             let path = format!("/api/v1/nodes/{}?fieldManager=maint", verification.node);
             let body = node::verified_patch(&verification.resource_version, &verification.boot_id, verification.at);
             self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
+        })
+    }
+
+    fn set_conditions<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        change: &'a ConditionChange,
+    ) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let path = format!("/api/v1/nodes/{}/status?fieldManager=maint", change.node);
+            self.call(guard, Method::PATCH, &path, BodyFormat::Strategic, node::conditions_patch(change))
+                .await
+                .map(drop)
+        })
+    }
+
+    fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let (path, body) = (format!("{RECORDS}/{}", run.name), json!({"preconditions": {"uid": run.uid}}));
+            self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await.map(drop)
         })
     }
 }

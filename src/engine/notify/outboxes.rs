@@ -1,10 +1,11 @@
 //! The outboxes that the leader is delivering, with the results that are not stored in the cluster yet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use maint_core::api::record::OutboxEntry;
 use maint_core::config::Severity;
+use maint_core::metrics::{Metric, label};
 use maint_core::mutant;
 use maint_core::report::delivery::{self, Next};
 use tokio::sync::{Notify, watch};
@@ -41,6 +42,8 @@ pub(super) struct State {
     pub(super) paused: bool,
     /// The number of attempts in progress.
     pub(super) in_flight: usize,
+    /// The receivers whose last attempt failed.
+    pub(super) failing: BTreeSet<String>,
     /// Whether an unsettled outbox was dropped from memory.
     overflowed: bool,
 }
@@ -90,6 +93,31 @@ impl Delivery {
     pub fn is_settled(&self, entries: &[OutboxEntry]) -> bool {
         let now = self.clock.now();
         self.receivers.iter().all(|one| delivery::next(entries, one.name(), one.subscription(), now) == Next::Nothing)
+    }
+
+    /// The queue of each receiver.
+    pub(crate) fn metrics(&self) -> [Metric; 3] {
+        let now = self.clock.now();
+        let (mut lengths, mut ages, mut failing) = (Vec::new(), Vec::new(), Vec::new());
+        self.shared.with(|state| {
+            for receiver in self.receivers.iter() {
+                let (name, outboxes) = (receiver.name(), state.outboxes.values());
+                let queued =
+                    outboxes.flat_map(|one| delivery::queued(&one.entries, name, receiver.subscription(), now));
+                let age =
+                    |entry: &OutboxEntry| entry.created_at.instant().map_or(0, |at| now.duration_since(at).as_secs());
+                let (length, oldest) =
+                    queued.fold((0, 0), |(length, oldest), entry| (length + 1, age(entry).max(oldest)));
+                lengths.push((label("receiver", name), length));
+                ages.push((label("receiver", name), oldest));
+                failing.push((label("receiver", name), i64::from(state.failing.contains(name))));
+            }
+        });
+        [
+            Metric::gauge("notification_queue_length", "Notifications that a receiver has not accepted yet", lengths),
+            Metric::gauge("notification_oldest_age_seconds", "The age of the oldest of them, or 0", ages),
+            Metric::gauge("notification_failing", "Whether the last attempt failed", failing),
+        ]
     }
 
     /// Registers the writer of an object. `wake` is notified when a result arrives.

@@ -193,6 +193,11 @@ impl ReceiverQueue {
             let pause = SignedDuration::from_secs((*seconds).min(delivery::RETRY_AFTER_MAX_SECONDS));
             self.not_before = at.saturating_add(pause).unwrap_or(at);
         }
+        self.shared.with(|state| match attempt {
+            Attempt::Delivered(_) => state.failing.remove(name),
+            Attempt::Retry { .. } | Attempt::Refused { .. } => state.failing.insert(name.to_owned()),
+            Attempt::TooOld | Attempt::Obsolete => false,
+        });
         match attempt {
             Attempt::Delivered(_) => tracing::info!(receiver = name, record, "notification delivered"),
             Attempt::Retry { error, .. } => {

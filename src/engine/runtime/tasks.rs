@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use tracing::Instrument as _;
 
 use super::{Clock, TimedOut};
 
@@ -129,14 +130,14 @@ impl Drop for TaskOwner {
 }
 
 impl Tasks {
-    /// Spawns a task. Its handle yields `None` if the owner is dropped before the task ends.
+    /// Spawns a task in the current span. Its handle yields `None` if the owner is dropped before the task ends.
     pub fn spawn<F>(&self, future: F) -> JoinHandle<Option<F::Output>>
     where
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
         let crash = self.crash.clone();
-        let future = Pausable { pause: self.pause.clone(), future: Box::pin(future) };
+        let future = Pausable { pause: self.pause.clone(), future: Box::pin(future.in_current_span()) };
         tokio::spawn(self.tracker.track_future(async move { crash.run_until_cancelled_owned(future).await }))
     }
 

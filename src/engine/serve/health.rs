@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 use crate::leader::Leadership;
-use crate::notify::Metrics;
+use crate::metrics::Metrics;
 
 /// The state behind the health endpoints.
 #[derive(Default)]

@@ -39,7 +39,7 @@ const BACKLOG: u32 = 1024;
 /// Fails if the address cannot be bound.
 pub async fn listen(env: Env, address: SocketAddr, router: Router) -> std::io::Result<()> {
     let listener = bind(address).await?;
-    tracing::info!(address = %listener.local_addr()?, "Listening");
+    tracing::info!(address = %listener.local_addr()?, "listening");
     accept(env, listener, router).await;
     Ok(())
 }

@@ -13,6 +13,7 @@ use maint_core::state;
 use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
+use tracing::Instrument as _;
 
 use super::Health;
 use crate::controller::{
@@ -21,7 +22,8 @@ use crate::controller::{
 };
 use crate::execute::{Fenced, Reports};
 use crate::leader::{Candidacy, ElectionError, Leadership, LeaseGuard, LeaseStore, Release, start_election};
-use crate::notify::{Delivery, EventSink, Events, Metrics, NotificationSender};
+use crate::metrics::Metrics;
+use crate::notify::{Delivery, EventSink, Events, NotificationSender};
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Env;
 
@@ -91,6 +93,9 @@ where
     /// Fails if the leader election settings are invalid.
     pub async fn run(self) -> Result<ReplicaEnd, ElectionError> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
+        let (version, config_hash) = (env!("CARGO_PKG_VERSION"), settings.hash());
+        tracing::info!(version, config_hash, mode = settings.mode.as_str(), pod, node, "starting");
+        health.metrics().set_config_hash(config_hash);
         let dispatcher = Dispatcher::new(Delivery::start(&env, receivers), &settings);
         // The election takes a released Lease at its first read, so decide this first. When in doubt, abstain.
         let declines = env.clock.timeout(FIRST_CHECK_TIMEOUT, declines_lease(&ports, node.as_deref())).await;
@@ -103,16 +108,17 @@ where
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
         let mut handed_over_in: Option<Term> = None;
+        let mut followed = None;
         let mut next_check = env.clock.instant();
         loop {
             let now = leadership.borrow_and_update().clone();
             health.set_leadership(&now);
             match now {
                 Leadership::Leading(guard) => {
-                    tracing::info!(term = guard.term().0, identity = candidacy.identity(), "Leading");
+                    let span = tracing::info_span!("leader", term = guard.term().0);
                     let reacquired = handed_over_in.map(Term::next) == Some(guard.term());
                     let placement = node.clone().map(|node| own_placement(node, reacquired, env.clock.now()));
-                    return Ok(match leader.lead(&guard, placement).await {
+                    return Ok(match leader.lead(&guard, placement).instrument(span).await {
                         ControllerEnd::HandOver => {
                             handed_over_in = Some(guard.term());
                             abstaining = hand_over(&env, &candidacy).await;
@@ -130,6 +136,10 @@ where
                 }
                 Leadership::Lost(lost) => return Ok(ReplicaEnd::Lost(lost)),
                 Leadership::Resigned => return Ok(ReplicaEnd::Stopped(None)),
+                Leadership::Following { holder } if holder != followed => {
+                    tracing::info!(leader = holder, "standing by");
+                    followed = holder;
+                }
                 Leadership::Unknown | Leadership::Following { .. } => {}
             }
             tokio::select! {
@@ -176,7 +186,8 @@ where
             None => (Events::disabled(), None),
         };
         let (receiver_keys, polled_keys) = mpsc::channel(1);
-        let aside = Sinks { events, pending_state: Arc::default(), receiver_keys };
+        let (metrics, run_changed) = (Arc::clone(&self.metrics), Arc::default());
+        let aside = Sinks { events, pending_state: Arc::default(), receiver_keys, metrics, run_changed };
         let state_writer = StateWriter {
             ports: Arc::clone(&self.ports),
             clock: self.env.clock.clone(),
@@ -185,7 +196,8 @@ where
             sinks: aside.clone(),
         };
         let state_task = self.env.tasks.spawn(state_writer.run());
-        self.metrics.set_leader(true);
+        let delivery = self.dispatcher.delivery.clone();
+        self.metrics.start_term(guard.term().0, Arc::clone(&self.settings), self.env.clock.clone(), delivery);
         let reporting = self.start_reporting(guard, &aside);
         let notifying = self.start_notifying(guard, polled_keys);
         let controller = Controller {
@@ -210,7 +222,8 @@ where
             tracing::warn!("cannot record all deliveries; the next leader may repeat a notification");
         }
         self.dispatcher.clear();
-        self.metrics.set_leader(false);
+        self.metrics.end_term();
+        tracing::info!(?ended, "stopped leading");
         ended
     }
 
@@ -265,10 +278,9 @@ where
         let reporter =
             Reporter { ports: Arc::clone(&ports), context: context.clone(), settings: Arc::clone(&settings) };
         let mut tasks = vec![self.env.tasks.spawn(reporter.run())];
-        if settings.monitor.is_enabled() {
-            let (watches, aside, metrics) = (self.watches.clone(), aside.clone(), Arc::clone(&self.metrics));
-            tasks
-                .push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, sinks: aside, metrics }.run()));
+        if settings.monitor.is_enabled() || settings.retention.days > 0 {
+            let (watches, sinks) = (self.watches.clone(), aside.clone());
+            tasks.push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, sinks }.run()));
         }
         tasks
     }

@@ -57,7 +57,11 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
             .filter(of_it)
             .any(|record| record.at("/spec/cancel").is_some_and(|cancel| !cancel.is_null()))
     };
-    let nodes = changes(step, "", "nodes").map(|change| change.key.name.as_str()).filter(|node| !cancelled(node));
+    // Conditions report on a run, as its status does, and continue during a halt.
+    let nodes = changes(step, "", "nodes")
+        .filter(|_| step.subresource != "status")
+        .map(|change| change.key.name.as_str())
+        .filter(|node| !cancelled(node));
     found.extend(nodes.map(|node| format!("node {node} was written")));
     found
 }

@@ -175,6 +175,7 @@ where
         node,
         health: Arc::new(Health::default()),
     };
+    sim.health.lock().unwrap_or_else(PoisonError::into_inner).insert(name, Arc::clone(&replica.health));
     env.tasks.spawn(replica.run())
 }
 

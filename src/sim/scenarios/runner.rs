@@ -135,6 +135,8 @@ pub struct Simulation {
     pub(super) edited: Mutex<Option<Arc<Settings>>>,
     /// The notification receiver.
     pub mail: FakeReceiver,
+    /// The health endpoints of each replica's latest process.
+    pub(crate) health: Mutex<BTreeMap<&'static str, Arc<maint_engine::serve::Health>>>,
     /// Whether the replicas run in pods of the cluster.
     pub in_cluster: bool,
     /// The plan.
@@ -180,6 +182,7 @@ impl Simulation {
             settings: Arc::new(setup.settings),
             edited: Mutex::default(),
             mail: FakeReceiver::default(),
+            health: Mutex::default(),
             in_cluster: setup.replica_nodes.is_some(),
             plan: plan.clone(),
             doors,

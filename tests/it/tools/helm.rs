@@ -58,7 +58,7 @@ fn kustomize(resources: &[&str], components: &[&str]) -> Objects {
 
 fn all_switches() -> Value {
     let on = json!({"enabled": true});
-    json!({"kured": on, "actions": on, "canary": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
+    json!({"kured": on, "monitoring": on, "actions": on, "canary": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
 }
 
 #[test]
@@ -66,7 +66,10 @@ fn all_switches() -> Value {
 fn the_chart_equals_the_kustomize_paths() {
     let rows = [
         (json!({}), kustomize(&["base"], &[])),
-        (all_switches(), kustomize(&["base", "actions", "canary", "coredns-floor"], &["kured", "pod-log"])),
+        (
+            all_switches(),
+            kustomize(&["base", "actions", "canary", "coredns-floor", "monitoring"], &["kured", "pod-log"]),
+        ),
     ];
     for (mut values, mut expected) in rows {
         values["uninstall"] = json!({"keepHistory": false});

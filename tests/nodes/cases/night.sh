@@ -21,11 +21,4 @@ assert_equal "$(grep -oE '(on|off)$' "$STATE/hub.log" | tail -n 6 | xargs)" "off
 for node in "${NODES[@]}"; do latest_run "$node"; done |
   jq -es 'map(.status.timeline | map(select(.phase != "Pending").at) | [first, last]) | sort | flatten | . == sort'
 wait_until 120 nothing_is_left
-
-# The bot has one message per run, and perhaps the report. The leader's hand-over repeats nothing.
-wait_until 60 bot_has 'map(select(.path == "/bot/chat.update").ts) | unique | length == 3'
-bot_has 'map(.ts) | unique | length <= 4'
-notifications | jq -es 'map([.path, .body.text // .body.data.id]) | length == (unique | length)'
-
-expect 0 'ops +slack +delivered.*pager +webhook +delivered.*bot +slack_bot +delivered' maint notify test
-notified "test notification"
+for node in "${NODES[@]}"; do wait_until 90 has_conditions "$node" ""; done

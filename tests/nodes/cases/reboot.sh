@@ -9,6 +9,7 @@ before=$(boot_id worker2)
 laptop reboot worker2 -y &
 reboot=$!
 wait_until 420 status_falls_back
+wait_until 120 has_conditions worker2 "Drained MaintenanceInProgress"
 wait "$reboot"
 
 has_rebooted worker2 "$before"
@@ -17,3 +18,5 @@ run_has worker2 '.kured.grants == 1 and .kured.sentinel.path == "/var/run/reboot
 run_has worker2 '(.node.staticPods | length) == 4 and any(.workloads[]; .name == "db")'
 wait_until 30 notified "worker2 is rebooted and verified"
 wait_until 120 nothing_is_left
+kubectl -n "$NAMESPACE" logs -l app.kubernetes.io/name=maint --tail=-1 |
+  jq -es 'any(.span.node == "worker2" and .span.term > 0 and .fields.phase == "Succeeded")'

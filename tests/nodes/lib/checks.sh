@@ -38,6 +38,9 @@ notified() { notifications | jq -r 'select(.path == "/slack").body.text | gsub("
 # bot_has JQ_CONDITION: about the list of requests that the Slack bot sent during this case.
 bot_has() { notifications | jq -es "map(select(.path | startswith(\"/bot/\"))) | $1"; }
 
+has_conditions() {
+  [[ $(kubectl get node "$1" -o json | jq -r '[.status.conditions[] | select(.reason == "MaintRun").type] | sort | join(" ")') == "$2" ]]
+}
 cordoned_nodes() { kubectl get nodes --field-selector spec.unschedulable=true -o name; }
 is_clear() { maint check && kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=5s && nothing_is_left; }
 

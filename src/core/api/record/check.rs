@@ -17,6 +17,8 @@ names! {
         Sweep = "sweep",
         /// A halt, from its start to its end.
         Halt = "halt",
+        /// A fault of cluster DNS outside a run, tracked until it recovers.
+        Dns = "dns",
     }
 }
 

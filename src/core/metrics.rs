@@ -1,0 +1,187 @@
+//! The values that `/metrics` exports. They are derived from what the cluster stores, so they are right after a restart.
+//!
+//! Labels come from fixed tables or from the configuration. Only [`MAX_LABELED_NODES`] nodes get a series of their own.
+
+mod runs;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::api::record::MaintenanceReport;
+use crate::api::{ReportKind, Verdict};
+use crate::config::Settings;
+use crate::facts::{Facts, TriState};
+use crate::health::{self, Level};
+use crate::kured::{LockLocations, find_locks, inspect_lock};
+use crate::matrix::{CellVerdict, Matrix};
+use crate::monitor::{DnsHealth, open, verdict_of};
+use crate::windows::{self, WindowState};
+
+pub use runs::Runs;
+
+/// Maximum number of nodes that get a series of their own.
+pub const MAX_LABELED_NODES: usize = 50;
+/// The state label of a post-check that has no verdict yet.
+const RUNNING: &str = "running";
+
+/// The labels of a series.
+pub type Labels = Vec<(&'static str, String)>;
+
+/// A metric and its series.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Metric {
+    /// The name, without the prefix `maint_` and the suffix `_total`.
+    pub name: &'static str,
+    /// The description.
+    pub help: &'static str,
+    /// Whether it is a counter. Otherwise it is a gauge.
+    pub is_counter: bool,
+    /// The series. A value that is not known has none.
+    pub series: Vec<(Labels, i64)>,
+}
+
+impl Metric {
+    /// A gauge with labels.
+    pub fn gauge(name: &'static str, help: &'static str, series: impl IntoIterator<Item = (Labels, i64)>) -> Self {
+        Self { name, help, is_counter: false, series: series.into_iter().collect() }
+    }
+
+    /// A gauge without labels.
+    pub fn single(name: &'static str, help: &'static str, value: Option<impl TryInto<i64>>) -> Self {
+        Self::gauge(name, help, value.map(|value| (Labels::new(), value.try_into().unwrap_or(i64::MAX))))
+    }
+
+    /// A gauge whose value is a time.
+    pub fn time(name: &'static str, help: &'static str, at: Option<Timestamp>) -> Self {
+        Self::single(name, help, at.map(Timestamp::as_second))
+    }
+
+    fn counter(self) -> Self {
+        Self { is_counter: true, ..self }
+    }
+}
+
+/// One label.
+pub fn label(name: &'static str, value: impl ToString) -> Labels {
+    vec![(name, value.to_string())]
+}
+
+fn count(items: impl Iterator) -> i64 {
+    items.count().try_into().unwrap_or(i64::MAX)
+}
+
+/// The mode and the windows.
+pub fn of_settings(settings: &Settings, now: Timestamp) -> Vec<Metric> {
+    let state = windows::state(&settings.windows, SignedDuration::ZERO, now);
+    let (is_open, next, last) = match state {
+        WindowState::Open(_) => (true, None, None),
+        WindowState::Closed(closed) => (false, closed.next, closed.last),
+    };
+    vec![
+        Metric::gauge("mode_info", "The mode", [(label("mode", settings.mode.as_str()), 1)]),
+        Metric::single("window_open", "Whether a window is open", Some(is_open)),
+        Metric::time(
+            "window_next_open_timestamp_seconds",
+            "When the next window opens, while none is open",
+            next.map(|next| next.starts_at),
+        ),
+        Metric::time(
+            "window_last_close_timestamp_seconds",
+            "When the last window closed, while none is open",
+            last.map(|last| last.ends_at),
+        ),
+    ]
+}
+
+/// The halt, the nodes and kured's lock, as of one poll.
+pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Metric> {
+    let is_halted = !matches!(health::halt(facts, settings, now), Ok(None));
+    let unavailable = facts.nodes.good().filter(|node| {
+        let is_ready = node.condition("Ready").is_some_and(|ready| ready.status == TriState::True);
+        (node.is_cordoned() || !is_ready) && !settings.limits.ignore_nodes.contains(&node.metadata.name)
+    });
+    let has_nodes = facts.nodes.known().is_some();
+    let mut metrics = vec![
+        Metric::time("poll_timestamp_seconds", "When the leader last read the nodes", has_nodes.then_some(now)),
+        Metric::single("halted", "Whether maintenance is halted", facts.config_maps.known().map(|_| is_halted)),
+        Metric::single(
+            "nodes_unavailable",
+            "Nodes that are cordoned or not Ready",
+            has_nodes.then(|| count(unavailable)),
+        ),
+        Metric::single("nodes_unavailable_limit", "`limits.max_unavailable`", Some(settings.limits.max_unavailable)),
+    ];
+    if let (LockLocations::Found(places), true, Some(_)) = (find_locks(facts), has_nodes, facts.maintenances.known()) {
+        let nodes: BTreeSet<&str> = facts.nodes.good().map(|node| node.metadata.name.as_str()).collect();
+        let runs: Vec<_> = facts.maintenances.good().collect();
+        let locks: Vec<_> = places.iter().map(|place| inspect_lock(place, &nodes, &runs, now)).collect();
+        let holders = || locks.iter().flat_map(|lock| &lock.holders);
+        let is_stuck = locks.iter().any(|lock| lock.parse_error.is_some())
+            || holders().any(|holder| health::holder_level(holder, &runs, now) > Level::Ok);
+        let oldest = holders().filter_map(|holder| holder.created).min();
+        metrics.extend([
+            Metric::single("kured_lock_held", "Holders of kured's lock", Some(count(holders()))),
+            Metric::single(
+                "kured_lock_age_seconds",
+                "How long the oldest holder has had kured's lock, or 0",
+                Some(oldest.map_or(0, |at| now.duration_since(at).as_secs())),
+            ),
+            Metric::single("kured_lock_stuck", "Whether no run explains why kured's lock is held", Some(is_stuck)),
+        ]);
+    }
+    metrics
+}
+
+/// The result of the periodic DNS check.
+pub fn of_dns(dns: &DnsHealth) -> Vec<Metric> {
+    let series = dns.results().map(|(gate, is_healthy)| (label("gate", gate), i64::from(is_healthy)));
+    vec![Metric::gauge(
+        "dns_healthy",
+        "Whether cluster DNS has enough ready replicas, and a working autoscaler",
+        series,
+    )]
+}
+
+/// The post-check, the sweep report and the latest window report.
+pub fn of_reports(reports: &[MaintenanceReport]) -> Vec<Metric> {
+    let verdict = open(reports, ReportKind::PostCheck).map_or(Some(Verdict::Clear), verdict_of);
+    let present = verdict.map_or(RUNNING, Verdict::as_str);
+    let states = Verdict::ALL.iter().map(|verdict| verdict.as_str()).chain([RUNNING]);
+    let of_windows = reports.iter().filter(|report| report.spec.window.is_some());
+    vec![
+        Metric::gauge(
+            "post_check_state",
+            "State of the open post-check, or clear if none is open",
+            states.map(|state| (label("state", state), i64::from(state == present))),
+        ),
+        Metric::single(
+            "matrix_broken",
+            "Whether a path broke outside a run and has not recovered",
+            Some(open(reports, ReportKind::Sweep).is_some()),
+        ),
+        Metric::time(
+            "report_last_timestamp_seconds",
+            "When the latest window report was made",
+            of_windows.filter_map(|report| report.status.as_ref()?.made_at.instant()).max(),
+        ),
+    ]
+}
+
+/// A full sweep.
+pub fn of_matrix(matrix: &Matrix) -> Vec<Metric> {
+    let counts = CellVerdict::ALL
+        .iter()
+        .map(|verdict| (label("verdict", verdict), count(matrix.cells.iter().filter(|cell| cell.verdict == *verdict))));
+    let cells = matrix.cells.iter().filter(|_| matrix.nodes.len() <= MAX_LABELED_NODES).map(|cell| {
+        let labels = vec![("apiserver", cell.server.clone()), ("node", cell.node.clone())];
+        (labels, i64::from(cell.verdict == CellVerdict::Green))
+    });
+    vec![
+        Metric::time("matrix_sweep_timestamp_seconds", "Start time of the last full sweep", Some(matrix.swept_at)),
+        Metric::gauge("matrix_cells", "Number of paths from API server to kubelet in the last full sweep", counts),
+        Metric::gauge("matrix_cell_up", "Whether the API server reached the kubelet in the last full sweep", cells),
+    ]
+}

@@ -1,0 +1,199 @@
+//! The metrics of runs and requests. A finished run is reduced to counts, so memory does not grow with the history.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::{MAX_LABELED_NODES, Metric, count, label};
+use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
+use crate::api::{GateId, Phase, Reason, Status, Time, Trigger, after};
+use crate::config::Settings;
+use crate::gates::GATES;
+
+/// The reason of a request that no gate blocks.
+const QUEUED: &str = "Queued";
+
+/// Whether a request starts, and the reason.
+type Decision = (&'static str, &'static str);
+
+/// What the leader knows about the Maintenances.
+#[derive(Debug, Default)]
+pub struct Runs {
+    unfinished: BTreeMap<String, Unfinished>,
+    /// By node, the boot that its latest request is for, and when the first request for that boot was made.
+    requested: BTreeMap<String, (Option<String>, Timestamp)>,
+    decisions: BTreeMap<Decision, i64>,
+    results: BTreeMap<Phase, i64>,
+    evicted: i64,
+    last_success: Option<Timestamp>,
+}
+
+#[derive(Debug)]
+struct Unfinished {
+    node: String,
+    phase: Phase,
+    is_unattended: bool,
+    entered: Option<Timestamp>,
+    decision: Option<Decision>,
+    /// The gate and status of each finding that did not pass, and since when.
+    findings: Vec<(GateId, Status, Option<Timestamp>)>,
+}
+
+impl Runs {
+    /// Records the stored Maintenances at the start of a term. Returns the phase durations of the finished ones.
+    pub fn restore(&mut self, records: &[Maintenance]) -> Vec<(Phase, i64)> {
+        let mut oldest_first: Vec<&Maintenance> = records.iter().collect();
+        oldest_first.sort_by_key(|record| &record.metadata.creation_timestamp);
+        oldest_first.into_iter().flat_map(|record| self.add(record)).collect()
+    }
+
+    /// Records a Maintenance that was read or written. Returns the seconds in each phase if it has just finished.
+    pub fn observe(&mut self, record: &Maintenance) -> Vec<(Phase, i64)> {
+        let is_counted = record.phase().is_terminal() && !self.unfinished.contains_key(name_of(record));
+        if is_counted { Vec::new() } else { self.add(record) }
+    }
+
+    /// Forgets a deleted Maintenance.
+    pub fn remove(&mut self, name: &str) {
+        self.unfinished.remove(name);
+    }
+
+    fn add(&mut self, record: &Maintenance) -> Vec<(Phase, i64)> {
+        let (phase, node, empty) = (record.phase(), &record.spec.node_name, MaintenanceStatus::default());
+        let status = record.status.as_ref().unwrap_or(&empty);
+        let entered = status.step_started_at.as_ref().and_then(Time::instant);
+        let before = self.unfinished.remove(name_of(record));
+        if let Some(created) = &record.metadata.creation_timestamp {
+            // A failed attempt is followed by a new request for the same boot, which continues the wait.
+            let is_new = |(boot, _): &(Option<String>, _)| boot.is_none() || *boot != record.spec.boot_id;
+            if before.is_none() && self.requested.get(node).is_none_or(is_new) {
+                self.requested.insert(node.clone(), (record.spec.boot_id.clone(), created.0));
+            }
+        }
+        if phase.is_terminal() {
+            *self.results.entry(phase).or_default() += 1;
+            self.evicted += status.drain.as_ref().map_or(0, |drain| drain.evicted);
+            if phase == Phase::Succeeded {
+                self.last_success = self.last_success.max(entered);
+            }
+            return phase_durations(status);
+        }
+        let decision = record.status.as_ref().map(|status| decision_of(phase, status));
+        if let Some(decision) = decision.filter(|_| before.is_none_or(|before| before.decision != decision)) {
+            *self.decisions.entry(decision).or_default() += 1;
+        }
+        let finding = |finding: &FindingRecord| {
+            let since = finding.since.as_ref().or(status.blocked_since.as_ref()).and_then(Time::instant);
+            Some((finding.gate.parse().ok()?, finding.status.parse().ok()?, since))
+        };
+        let findings = status.findings.iter().filter_map(finding).collect();
+        let is_unattended = record.spec.trigger == Trigger::Unattended;
+        let run = Unfinished { node: node.clone(), phase, is_unattended, entered, decision, findings };
+        self.unfinished.insert(name_of(record).to_owned(), run);
+        Vec::new()
+    }
+
+    /// The metrics of decisions, phases, results, gates and the backlog.
+    pub fn metrics(&self, settings: &Settings, now: Timestamp) -> Vec<Metric> {
+        let decisions = self.decisions.iter().map(|((decision, reason), count)| {
+            ([label("decision", decision), label("reason", reason)].concat(), *count)
+        });
+        let in_phase = |phase: Phase| self.unfinished.values().filter(move |run| run.phase == phase);
+        let (results, phases): (Vec<Phase>, Vec<Phase>) = Phase::ALL.iter().partition(|phase| phase.is_terminal());
+        let results = results.iter().map(|phase| (label("result", phase), *self.results.get(phase).unwrap_or(&0)));
+        let entered = phases.iter().filter_map(|phase| {
+            Some((label("phase", phase), in_phase(*phase).filter_map(|run| run.entered).min()?.as_second()))
+        });
+        let mut metrics = vec![
+            Metric::gauge("decisions", "Changes of the decision whether to start a request", decisions).counter(),
+            Metric::gauge("runs", "Finished runs and requests", results).counter(),
+            Metric::single("evictions", "Pods that finished runs evicted", Some(self.evicted)).counter(),
+            Metric::time("run_last_success_timestamp_seconds", "When a run last succeeded", self.last_success),
+            Metric::gauge(
+                "run_phase",
+                "Runs and requests in each phase",
+                phases.iter().map(|phase| (label("phase", phase), count(in_phase(*phase)))),
+            ),
+            Metric::gauge("run_phase_since_timestamp_seconds", "When the oldest of them entered the phase", entered),
+        ];
+        metrics.extend(self.gates(settings));
+        metrics.extend(self.backlog(settings, now));
+        metrics
+    }
+
+    fn gates(&self, settings: &Settings) -> [Metric; 2] {
+        let gates = GATES.iter().map(|gate| gate.id.to_string());
+        let gates: Vec<String> =
+            gates.chain(settings.custom.iter().map(|gate| GateId::Custom(gate.id).to_string())).collect();
+        let findings = || self.unfinished.values().flat_map(|run| &run.findings);
+        let states = gates.iter().flat_map(|gate| {
+            [Status::Warn, Status::Unknown, Status::Block].map(|state| {
+                let is_set = findings().any(|(id, status, _)| id.as_str() == gate && *status == state);
+                ([label("gate", gate), label("state", state)].concat(), i64::from(is_set))
+            })
+        });
+        let since = gates.iter().filter_map(|gate| {
+            let blocking = findings().filter(|(id, status, _)| id.as_str() == gate && *status >= Status::Unknown);
+            Some((label("gate", gate), blocking.filter_map(|(.., since)| *since).min()?.as_second()))
+        });
+        [
+            Metric::gauge("gate_state", "Whether a gate has this state for any run or request", states),
+            Metric::gauge("gate_block_since_timestamp_seconds", "Since when a gate has blocked", since),
+        ]
+    }
+
+    fn backlog(&self, settings: &Settings, now: Timestamp) -> [Metric; 4] {
+        let waiting = self.unfinished.values().filter(|run| run.phase == Phase::Pending && run.is_unattended);
+        let mut waiting: Vec<(Timestamp, &str)> =
+            waiting.filter_map(|run| Some((self.requested.get(&run.node)?.1, run.node.as_str()))).collect();
+        waiting.sort_unstable();
+        waiting.dedup();
+        let limit = i64::from(settings.monitor.overdue_days) * 86_400;
+        let overdue = waiting.iter().filter(|(since, _)| limit > 0 && now > after(*since, limit));
+        let age = waiting.first().map_or(0, |(since, _)| now.duration_since(*since).as_secs());
+        [
+            Metric::single("reboot_backlog", "Nodes that wait for an unattended reboot", Some(waiting.len())),
+            Metric::single("reboot_backlog_age_seconds", "How long the first of them has waited, or 0", Some(age)),
+            Metric::single("reboots_overdue", "Those that have waited beyond `overdue_days`", Some(count(overdue))),
+            Metric::gauge(
+                "node_reboot_required_since_timestamp_seconds",
+                "Since when a node has waited, for the nodes that have waited longest",
+                waiting.iter().take(MAX_LABELED_NODES).map(|(since, node)| (label("node", node), since.as_second())),
+            ),
+        ]
+    }
+}
+
+fn name_of(record: &Maintenance) -> &str {
+    record.metadata.name.as_deref().unwrap_or_default()
+}
+
+fn decision_of(phase: Phase, status: &MaintenanceStatus) -> Decision {
+    if phase.is_in_flight() {
+        return ("run", Reason::Passed.as_str());
+    }
+    let Some(finding) = status.findings.iter().find(|finding| finding.blocks()) else { return ("skip", QUEUED) };
+    // Another version may have stored a reason that this one does not know.
+    let reason = finding.reason.parse().unwrap_or(Reason::ObservationMalformed);
+    let decision = match reason {
+        Reason::Halted => "halt",
+        Reason::NodeOnHold => "skip",
+        _ if finding.gate == GateId::Window.as_str() || reason == Reason::ObserveMode => "skip",
+        _ if finding.status == Status::Unknown.as_str() => "unknown",
+        _ => "block",
+    };
+    (decision, reason.as_str())
+}
+
+/// The seconds that a run spent in each phase in flight.
+fn phase_durations(status: &MaintenanceStatus) -> Vec<(Phase, i64)> {
+    let mut seconds: BTreeMap<Phase, i64> = BTreeMap::new();
+    for (entry, next) in status.timeline.iter().zip(status.timeline.iter().skip(1)) {
+        if let (Ok(phase), Some(from), Some(to)) = (entry.phase.get(), entry.at.instant(), next.at.instant())
+            && phase.is_in_flight()
+        {
+            *seconds.entry(phase).or_default() += to.duration_since(from).as_secs().max(0);
+        }
+    }
+    seconds.into_iter().collect()
+}

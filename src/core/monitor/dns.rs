@@ -1,0 +1,133 @@
+//! Checks the DNS replicas and their autoscaler at any time of day, so that a fault is known before the next window.
+//!
+//! A fault is reported once two consecutive checks have found it. A run or a post-check reports DNS itself.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::Input;
+use super::reports::{self, Update};
+use crate::api::{Finding, GateId, MessageKind, Moment, Reason, ReportKind, SourceId, Status, Verdict, after};
+use crate::config::{Settings, Severity};
+use crate::facts::Observation;
+use crate::gates::{NO_NODE, spec_of};
+use crate::notification::Notification;
+use crate::plan::record_of;
+use crate::post_check::evaluate_at_settle;
+
+/// The gates, and the reasons that count as a fault of each.
+const CHECKS: [(GateId, &[Reason]); 2] = [
+    (
+        GateId::CorednsReplicas,
+        &[Reason::CoreDNSReplicasInsufficient, Reason::CoreDNSNotFound, Reason::CoreDNSRollingOut],
+    ),
+    (GateId::CorednsHpa, &[Reason::HPAScalingInactive, Reason::HPAStale]),
+];
+
+/// The result of one check.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DnsHealth {
+    faults: Vec<Finding>,
+    /// The gates that could be evaluated and are not turned off.
+    evaluated: Vec<GateId>,
+    is_complete: bool,
+}
+
+impl DnsHealth {
+    fn of(input: &Input<'_>) -> Self {
+        let mut health = Self { is_complete: true, ..Self::default() };
+        for (gate, reasons) in CHECKS {
+            let Some(finding) = evaluate_at_settle(&input.post_check_input(), gate, NO_NODE) else { continue };
+            // Policy `warn` hides the status `unknown`, but not its reason.
+            let unread = [Reason::ObservationFailed, Reason::ObservationMalformed, Reason::ObservationStale];
+            if finding.status == Status::Unknown || unread.contains(&finding.reason) {
+                health.is_complete = false;
+                continue;
+            }
+            health.evaluated.push(gate);
+            health.faults.extend(Some(finding).filter(|finding| reasons.contains(&finding.reason)));
+        }
+        health
+    }
+
+    /// Each evaluated gate, and whether it found no fault.
+    pub fn results(&self) -> impl Iterator<Item = (GateId, bool)> {
+        self.evaluated.iter().map(|gate| (*gate, self.faults.iter().all(|fault| fault.gate != *gate)))
+    }
+}
+
+/// When DNS was last checked, and the reasons of the faults that were found outside a run.
+#[derive(Debug, Clone, Default)]
+pub(super) struct DnsChecks {
+    checked_at: Option<Timestamp>,
+    suspected: Vec<Reason>,
+}
+
+impl DnsChecks {
+    /// The sources to read. Empty unless a check is due.
+    pub(super) fn sources(&self, settings: &Settings, now: Timestamp) -> BTreeSet<SourceId> {
+        let interval = settings.monitor.dns_seconds;
+        let is_due = interval > 0 && self.checked_at.is_none_or(|at| now >= after(at, interval));
+        let gates = CHECKS.iter().filter_map(|(gate, _)| spec_of(*gate));
+        gates
+            .flat_map(|gate| gate.reads_at(Moment::Settle))
+            .filter(|_| is_due && settings.monitor.is_enabled())
+            .collect()
+    }
+
+    /// Checks DNS if that is due. Returns the result, and the update of the report.
+    pub(super) fn step(&mut self, input: &Input<'_>) -> Option<(DnsHealth, Option<Update>)> {
+        // The check may have become due while the facts were read.
+        let was_read = !matches!(input.facts.horizontal_pod_autoscalers, Observation::NotAsked);
+        if !was_read || self.sources(input.settings, input.now).is_empty() {
+            return None;
+        }
+        self.checked_at = Some(input.now);
+        let health = DnsHealth::of(input);
+        let is_reported = reports::open(input.reports, ReportKind::Dns).is_some();
+        let is_busy = !input.in_flight().is_empty() || reports::open(input.reports, ReportKind::PostCheck).is_some();
+        let found = health.faults.iter().map(|fault| fault.reason).filter(|_| !is_busy).collect();
+        let before = std::mem::replace(&mut self.suspected, found);
+        let update = if health.faults.is_empty() {
+            (is_reported && health.is_complete).then(|| recovered(input))
+        } else {
+            (!is_busy && self.suspected == before).then(|| failed(input, &health.faults))
+        };
+        Some((health, update))
+    }
+}
+
+fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
+    let mut update = reports::open_or_new(input, ReportKind::Dns);
+    let mut check = update.1.check.take().unwrap_or_default();
+    let findings: Vec<_> = faults.iter().map(record_of).collect();
+    let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason));
+    let headline = match faults.first().map(|fault| fault.gate) {
+        Some(GateId::CorednsHpa) => "the DNS autoscaler is inactive",
+        _ => "cluster DNS has too few ready replicas",
+    };
+    (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), headline.to_owned());
+    let notification = Notification::new(MessageKind::Dns, Severity::Warning, headline).needs_action(true);
+    let notification = reports::with_failures(notification, &update, &findings.iter().collect::<Vec<_>>());
+    reports::notify_failure(&mut update, notification, is_new, input);
+    check.told = findings.iter().map(|finding| finding.reason.clone()).collect();
+    if !reports::same_findings(&check.findings, &findings) {
+        check.findings = findings;
+    }
+    update.1.check = Some(check);
+    update
+}
+
+fn recovered(input: &Input<'_>) -> Update {
+    let mut update = reports::open_or_new(input, ReportKind::Dns);
+    let headline = "cluster DNS is healthy again";
+    let cause = std::mem::replace(&mut update.1.message, headline.to_owned());
+    update.1.verdict = Verdict::Clear.to_string();
+    update.1.check.get_or_insert_default().findings.clear();
+    if !update.1.outbox.is_empty() {
+        let notification = Notification::new(MessageKind::Dns, Severity::Info, headline);
+        reports::queue(&mut update, notification.line(format!("resolved: {cause}")), input);
+    }
+    update
+}

@@ -1,0 +1,107 @@
+//! Selects the finished Maintenances and window reports that `[retention]` no longer keeps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::api::record::MaintenanceReport;
+use crate::api::{Phase, after};
+use crate::config::Settings;
+use crate::facts::{Facts, Item, Maintenance};
+
+/// Maximum number of objects of each kind that one poll deletes.
+const MAX_PER_POLL: usize = 20;
+
+fn is_expired(at: Option<Timestamp>, settings: &Settings, now: Timestamp) -> bool {
+    let days = i64::from(settings.retention.days);
+    days > 0 && at.is_some_and(|at| now > after(at, days * 86_400))
+}
+
+/// The Maintenances to delete. An existing node keeps its last successful run and all later ones, because they show
+/// when it was last maintained and how long it has waited.
+pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<&'a Maintenance> {
+    if facts.nodes.known().is_none_or(|nodes| nodes.iter().any(|node| matches!(node, Item::Malformed(_)))) {
+        return Vec::new();
+    }
+    let nodes: BTreeSet<&str> = facts.nodes.good().map(|node| node.metadata.name.as_str()).collect();
+    let mut last_success: BTreeMap<&str, Option<Timestamp>> = BTreeMap::new();
+    for run in facts.maintenances.good().filter(|run| run.phase == Phase::Succeeded) {
+        let last = last_success.entry(&run.node_name).or_default();
+        *last = (*last).max(run.step_started);
+    }
+    let is_needed = |run: &Maintenance| {
+        let node = run.node_name.as_str();
+        nodes.contains(node) && run.step_started >= last_success.get(node).copied().flatten()
+    };
+    let finished = facts.maintenances.good().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal));
+    let expired = finished.filter(|run| is_expired(run.step_started, settings, now) && !is_needed(run));
+    expired.filter(|run| run.metadata.deletion_timestamp.is_none()).take(MAX_PER_POLL).collect()
+}
+
+/// The window reports to delete.
+pub fn expired_reports<'a>(
+    reports: &'a [MaintenanceReport],
+    settings: &Settings,
+    now: Timestamp,
+) -> Vec<&'a MaintenanceReport> {
+    let ended = |report: &MaintenanceReport| report.spec.window.as_ref()?.ends_at.instant();
+    reports.iter().filter(|report| is_expired(ended(report), settings, now)).take(MAX_PER_POLL).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::api::SourceId;
+    use crate::gates::testing::{World, ago, now};
+
+    const DAY: i64 = 86_400;
+
+    #[test]
+    fn only_old_finished_runs_expire_and_only_if_the_user_sets_a_limit() {
+        // Node, phase, age in days, and whether it expires after 90 days.
+        let rows = [
+            ("worker1", "Succeeded", 300, true),
+            ("worker1", "Failed", 250, true),
+            ("worker1", "Succeeded", 200, false),
+            ("worker1", "Failed", 150, false),
+            ("worker2", "Cancelled", 300, false),
+            ("worker3", "Held", 300, false),
+            ("worker3", "Pending", 300, false),
+            ("worker3", "Succeeded", 89, false),
+            ("worker3", "Succeeded", 1, false),
+            ("deleted", "Succeeded", 91, true),
+            ("deleted", "OfANewerRelease", 91, false),
+        ];
+        let mut world = World::healthy();
+        *world.of(SourceId::Maintenances) = Vec::from(rows.map(|(node, phase, days, _)| {
+            json!({"metadata": {"name": format!("{node}-{days}-{phase}")}, "spec": {"nodeName": node},
+                "status": {"phase": phase, "stepStartedAt": ago(days * DAY)}})
+        }));
+        let mut case = world.case();
+        assert!(expired_runs(&case.facts, &case.settings, now()).is_empty());
+        case.settings.retention.days = 90;
+        let found = expired_runs(&case.facts, &case.settings, now());
+        for (node, phase, days, expected) in rows {
+            let name = format!("{node}-{days}-{phase}");
+            assert_eq!(found.iter().any(|run| run.metadata.name == name), expected, "{name}");
+        }
+        case.facts.nodes = crate::facts::Observation::NotAsked;
+        assert!(expired_runs(&case.facts, &case.settings, now()).is_empty(), "every node would seem deleted");
+    }
+
+    #[test]
+    fn only_old_window_reports_expire() {
+        let report = |days: Option<i64>| -> MaintenanceReport {
+            let window =
+                days.map(|days| json!({"opening": "a", "startsAt": ago(days * DAY), "endsAt": ago(days * DAY)}));
+            serde_json::from_value(json!({"metadata": {}, "spec": {"kind": "any", "window": window}}))
+                .expect("a report")
+        };
+        let (reports, mut settings) = ([Some(91), Some(89), None].map(report), Settings::default());
+        assert!(expired_reports(&reports, &settings, now()).is_empty());
+        settings.retention.days = 90;
+        assert_eq!(expired_reports(&reports, &settings, now()), [&reports[0]]);
+    }
+}

@@ -1,0 +1,173 @@
+//! Holds and renders the values of `/metrics`. [`maint_core::metrics`] computes them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use jiff::Timestamp;
+use maint_core::api::Phase;
+use maint_core::config::Settings;
+use maint_core::metrics::{self, Labels, Metric, Runs, label};
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::registry::Registry;
+
+use crate::notify::Delivery;
+use crate::runtime::Clock;
+
+/// The buckets of a phase's duration, in seconds.
+const PHASE_BUCKETS: [f64; 8] = [5.0, 15.0, 60.0, 120.0, 300.0, 600.0, 1800.0, 7200.0];
+
+/// The latest observations. The series are rebuilt on each scrape, so none outlives its node or its leader.
+#[derive(Default)]
+pub struct Metrics(Mutex<Values>);
+
+#[derive(Default)]
+struct Values {
+    config_hash: Option<String>,
+    term: Option<TermValues>,
+}
+
+/// What only the leader exports.
+struct TermValues {
+    number: i64,
+    since: Timestamp,
+    settings: Arc<Settings>,
+    clock: Clock,
+    delivery: Delivery,
+    /// `None` until the Maintenances have been listed.
+    runs: Option<Runs>,
+    phase_seconds: Family<Labels, Histogram>,
+    groups: BTreeMap<Group, Vec<Metric>>,
+}
+
+/// Metrics that are replaced together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Group {
+    Cluster,
+    Dns,
+    Matrix,
+    Reports,
+}
+
+impl std::fmt::Debug for Metrics {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Metrics").finish_non_exhaustive()
+    }
+}
+
+impl Metrics {
+    /// The content type of [`Self::text`].
+    pub const CONTENT_TYPE: &'static str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+    fn values(&self) -> MutexGuard<'_, Values> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn set_config_hash(&self, hash: String) {
+        self.values().config_hash = Some(hash);
+    }
+
+    pub(crate) fn start_term(&self, number: i64, settings: Arc<Settings>, clock: Clock, delivery: Delivery) {
+        let phase_seconds = Family::<Labels, Histogram>::new_with_constructor(|| Histogram::new(PHASE_BUCKETS));
+        let (since, groups) = (clock.now(), BTreeMap::new());
+        self.values().term =
+            Some(TermValues { number, since, settings, clock, delivery, runs: None, phase_seconds, groups });
+    }
+
+    pub(crate) fn end_term(&self) {
+        self.values().term = None;
+    }
+
+    pub(crate) fn set(&self, group: Group, metrics: Vec<Metric>) {
+        if let Some(term) = &mut self.values().term {
+            term.groups.insert(group, metrics);
+        }
+    }
+
+    /// Updates the runs. `update` returns the phase durations of the runs that have finished.
+    pub(crate) fn update_runs(&self, update: impl FnOnce(&mut Runs) -> Vec<(Phase, i64)>) {
+        let Some(term) = &mut self.values().term else { return };
+        for (phase, seconds) in update(term.runs.get_or_insert_default()) {
+            let seconds = f64::from(u32::try_from(seconds).unwrap_or(u32::MAX));
+            term.phase_seconds.get_or_create(&label("phase", phase)).observe(seconds);
+        }
+    }
+
+    /// Renders all series as OpenMetrics text.
+    pub fn text(&self) -> Result<String, std::fmt::Error> {
+        let (values, mut registry) = (self.values(), Registry::with_prefix("maint"));
+        let hash = values.config_hash.iter().map(|hash| (label("hash", hash), 1));
+        let mut all = vec![
+            Metric::gauge("build_info", "The version", [(label("version", env!("CARGO_PKG_VERSION")), 1)]),
+            Metric::gauge("config_info", "The hash of the configuration", hash),
+            Metric::single("leader", "Whether this replica is the leader", Some(values.term.is_some())),
+        ];
+        if let Some(term) = &values.term {
+            let now = term.clock.now();
+            all.push(Metric::single("leader_term", "The leader's term", Some(term.number)));
+            all.push(Metric::time("leader_since_timestamp_seconds", "When the term started", Some(term.since)));
+            all.extend(metrics::of_settings(&term.settings, now));
+            all.extend(term.runs.iter().flat_map(|runs| runs.metrics(&term.settings, now)));
+            all.extend(term.delivery.metrics());
+            all.extend(term.groups.values().flatten().cloned());
+            let help = "Time that finished runs spent in each phase";
+            registry.register("phase_duration_seconds", help, term.phase_seconds.clone());
+        }
+        all.into_iter().for_each(|metric| register(&mut registry, metric));
+        let mut text = String::new();
+        encode(&mut text, &registry).map(|()| text)
+    }
+}
+
+fn register(registry: &mut Registry, Metric { name, help, is_counter, series }: Metric) {
+    let (counters, gauges) = (Family::<Labels, Counter>::default(), Family::<Labels, Gauge>::default());
+    match series.as_slice() {
+        [] => return,
+        // A family would print empty braces.
+        [(labels, value)] if labels.is_empty() && !is_counter => {
+            return registry.register(name, help, prometheus_client::metrics::gauge::ConstGauge::new(*value));
+        }
+        _ => {}
+    }
+    for (labels, value) in series {
+        // Names from the configuration may contain any character, and the encoder escapes none.
+        let labels = labels.into_iter().map(|(key, text)| (key, text.replace(['"', '\\', '\n'], "_"))).collect();
+        if is_counter {
+            counters.get_or_create(&labels).inc_by(value.unsigned_abs());
+        } else {
+            gauges.get_or_create(&labels).set(value);
+        }
+    }
+    if is_counter { registry.register(name, help, counters) } else { registry.register(name, help, gauges) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notify::Receiver;
+    use crate::testing;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_leader_exports_the_state_of_the_cluster() {
+        let ((env, _owner), metrics) = (testing::env(), Metrics::default());
+        let shows = |line: &str| metrics.text().expect("a text").contains(line);
+        metrics.start_term(7, Arc::default(), env.clock.clone(), Delivery::start(&env, Vec::<Receiver>::new()));
+        assert!(shows("\nmaint_leader 1\n") && shows("\nmaint_leader_term 7\n"));
+        assert!(!shows("maint_matrix") && !shows("maint_reboot_backlog"), "nothing is known yet");
+        metrics.update_runs(|_| vec![(Phase::Draining, 20)]);
+        metrics.set(Group::Matrix, vec![Metric::gauge("matrix_cell_up", "", [(label("apiserver", "a\"\nb"), 1)])]);
+        for line in [
+            "maint_reboot_backlog 0",
+            r#"maint_runs_total{result="Failed"} 0"#,
+            r#"maint_phase_duration_seconds_sum{phase="Draining"} 20"#,
+            r#"maint_matrix_cell_up{apiserver="a__b"} 1"#,
+        ] {
+            assert!(shows(line), "{line}");
+        }
+        metrics.end_term();
+        assert!(shows("maint_leader 0") && shows("maint_build_info") && !shows("maint_matrix") && !shows("maint_run"));
+    }
+}
