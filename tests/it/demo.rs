@@ -22,7 +22,7 @@ fn prints_the_full_timeline() {
         "kured n1  Triggering reboot for node n1",
         "maint n1  Held: API server n2 has no session to n1's agent",
         "message   n1 is held: it failed verification",
-        "maint resume n1-",
+        "maint explain KubeletUnreachable",
         "restarts k3s on n1",
         "maint n1  Uncordoning: verified: matrix 9/9",
         "maint n1  Succeeded: boot",
