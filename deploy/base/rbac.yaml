@@ -94,6 +94,10 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [patch]
+  # node conditions such as MaintenanceInProgress; runs work without it
+  - apiGroups: [""]
+    resources: [nodes/status]
+    verbs: [patch]
   # drain; pods are never deleted
   - apiGroups: [""]
     resources: [pods/eviction]
@@ -117,7 +121,11 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports/status]
     verbs: [update]
-  # delete old post-checks and sweeps that are clear
+  # delete finished runs, only if [retention] is set
+  - apiGroups: [maint.dev]
+    resources: [maintenances]
+    verbs: [delete]
+  # delete old reports
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [delete]

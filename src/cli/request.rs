@@ -146,6 +146,9 @@ impl RequestArgs {
                 Output::Text => terminal::stdout(&output::plan(&report, common.style()))?,
                 Output::Json => terminal::json(&report)?,
             }
+            for record in pending {
+                terminal::stderr(&format!("the request would replace {}\n", sanitize(&name_and_phase(record))))?;
+            }
             return Ok(Some(report.verdict.into()));
         }
         let name = settings.cluster_name.as_ref().map(|name| format!("{name}, ")).unwrap_or_default();
@@ -276,7 +279,9 @@ fn can_prompt() -> bool {
 fn confirm(prompt: &str, node: &str) -> anyhow::Result<()> {
     terminal::stderr(prompt)?;
     let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer)?;
+    if std::io::stdin().read_line(&mut answer)? == 0 {
+        terminal::stderr("\n")?;
+    }
     if answer.trim() == node {
         return Ok(());
     }

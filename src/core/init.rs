@@ -150,7 +150,8 @@ fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
     match servers.first().copied().or_else(|| facts.nodes.good().next()) {
         Some(node) if node.distribution == Distribution::K3s => "k3s",
         Some(node) if node.distribution == Distribution::Talos => "Talos",
-        Some(node) if is_rke2(node) || node.condition(ETCD_CONDITION).is_some() => "RKE2",
+        Some(node) if is_rke2(node) => "RKE2",
+        Some(node) if node.condition(ETCD_CONDITION).is_some() => "k3s or RKE2",
         _ if servers.is_empty() => "a managed cluster",
         _ if facts.control_plane_pods.good().any(|pod| pod.0.is_some()) => "kubeadm",
         _ => "Kubernetes",

@@ -38,6 +38,7 @@ fn every_gate_and_every_reason_can_be_explained() {
 fn every_outcome_phase_check_and_operation_can_be_explained() {
     let mut names: Vec<String> = Outcome::ALL.iter().map(ToString::to_string).collect();
     names.extend(Phase::ALL.iter().map(ToString::to_string));
+    names.extend(maint_core::health::ProblemKind::ALL.iter().map(ToString::to_string));
     names.extend(maint_core::post_check::ids().into_iter().map(str::to_owned));
     let operations = files("runbooks/operations", ".md");
     names.extend(operations.iter().filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())));

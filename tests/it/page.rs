@@ -126,7 +126,7 @@ fn a_busy_page_does_not_affect_kured(demo: &Demo) {
     assert!(request(kured, "GET /api/v1/status", "localhost").0.contains("404"), "kured's port has no page");
     let _idle: Vec<TcpStream> = (0..100).map(|_| TcpStream::connect(page).expect("a connection")).collect();
     assert_eq!(request(page, "GET /", "localhost").0, "", "further connections are closed");
-    let (head, body) = request(kured, "GET /api/v1/query?query=ALERTS", "localhost");
+    let (head, body) = request(kured, "GET /kured/n1/api/v1/query?query=ALERTS", "localhost");
     assert!(head.contains("200 OK") && body.contains("maint:"), "{head} {body}");
 }
 

@@ -73,7 +73,9 @@ impl Reboot {
                 Output::Text => terminal::stdout(&format!("{name}\n"))?,
                 Output::Json => terminal::json(&RunDocument::new(&record, session.now()))?,
             }
-            terminal::stderr(&format!("requested; see: maint show {name}; cancel: maint cancel {name}\n"))?;
+            terminal::stderr(&format!(
+                "requested; it starts once its gates pass\n  see: maint show {name}\n  cancel: maint cancel {name}\n"
+            ))?;
             return Ok(Exit::Success);
         }
         terminal::stderr(&format!(

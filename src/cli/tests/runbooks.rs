@@ -24,7 +24,9 @@ fn every_runbook_command_parses() {
     let (mut count, mut bad) = (0, Vec::new());
     for folder in ["runbooks", "runbooks/operations", "runbooks/guide"] {
         let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
-        for path in entries.map(|entry| entry.expect("an entry").path()).filter(|path| path.is_file()) {
+        for path in
+            entries.map(|entry| entry.expect("an entry").path()).filter(|path| path.extension() == Some("md".as_ref()))
+        {
             let text = std::fs::read_to_string(&path).expect("a page");
             let code = text.split("```").skip(1).step_by(2).flat_map(str::lines);
             for line in code.filter(|line| line.starts_with("maint ")) {

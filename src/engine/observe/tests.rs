@@ -221,7 +221,12 @@ async fn every_source_of_the_table_is_read() {
         "namespaceSelector": {"matchLabels": {"policy": "on"}},
         "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}],
     }]});
+    // Backing images are read only for a volume that has one.
+    let volume = json!({"metadata": {"name": "v", "namespace": "longhorn-system"},
+        "spec": {"numberOfReplicas": 1, "size": "1", "migrationNodeID": "", "backingImage": "base"},
+        "status": {"state": "detached", "robustness": "unknown", "restoreRequired": false, "expansionRequired": false}});
     let script = Script::default()
+        .with("volumes longhorn-system", [page(&[volume], None)])
         .with("pods -", [page(&[pod], None)])
         .with("validatingwebhookconfigurations -", [page(&[webhooks], None)]);
     let observer = observer(script, FakeServers::default(), env.clock.clone());

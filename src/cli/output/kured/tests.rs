@@ -161,7 +161,7 @@ fn details_show_query_grant_lock_and_next_step() {
   next    maint releases the lock once kured on worker2 queries again and is refused, its pod is replaced, or the node reboots"
     );
     assert!(
-        needs.starts_with("  maint lock show  maint keeps kured's lock until it has denied kured's next query"),
+        needs.contains("maint keeps kured's lock until it has denied kured's next query; see:\n    maint lock show"),
         "{needs}"
     );
 }

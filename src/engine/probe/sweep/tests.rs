@@ -100,7 +100,7 @@ async fn each_fault_has_its_verdict() {
             "long response is truncated",
             |_| reply(503, &[("audit-id", "x")], "x".repeat(100_000)),
             CellVerdict::Broken,
-            "...",
+            "x…)",
         ),
     ];
     for (row, fault, verdict, part) in rows {
