@@ -65,7 +65,7 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     file.add(&title, "");
     match input.context.and_then(cluster_name) {
         Some(name) => {
-            file.add("The name of the cluster in notifications.", &format!("cluster_name = {}", quoted(name)))
+            file.add("The name of the cluster in notifications.", &format!("cluster_name = {}", quoted(name)));
         }
         None => file.add("The name of the cluster in notifications.", "# cluster_name = \"home\""),
     }

@@ -116,7 +116,9 @@ impl Metrics {
             let help = "Time that finished runs spent in each phase";
             registry.register("phase_duration_seconds", help, term.phase_seconds.clone());
         }
-        all.into_iter().for_each(|metric| register(&mut registry, metric));
+        for metric in all {
+            register(&mut registry, metric);
+        }
         let mut text = String::new();
         encode(&mut text, &registry).map(|()| text)
     }

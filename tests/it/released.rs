@@ -91,14 +91,15 @@ fn annotations_and_config_maps_are_written_back_without_loss() {
 
 /// What `kubectl get --raw` prints for a path in the cluster of the shipped dump. `None` if the kind is not installed.
 fn raw_list(path: &str) -> Option<Value> {
-    let (api, resource) = path.trim_start_matches("/apis/").trim_start_matches("/api/").rsplit_once('/').unwrap();
+    let (api, resource) =
+        path.trim_start_matches("/apis/").trim_start_matches("/api/").rsplit_once('/').expect("a path");
     let group = api.split_once('/').map_or("", |(group, _)| group);
     let source = SOURCES.iter().find(|one| (one.group, one.resource) == (group, resource));
     let (kind, built_in) = source.map_or(("CustomResourceDefinition", true), |one| (one.kind, one.built_in));
     let name = if built_in { resource.to_owned() } else { format!("{resource}.{group}") };
     let files = ["yaml", "json"].map(|ending| root().join(DUMP).join(format!("{name}.{ending}")));
     let items = match files.iter().find(|file| file.exists()) {
-        Some(file) => serde_saphyr::from_str::<Value>(&read_text(file)).unwrap()["items"].take(),
+        Some(file) => serde_saphyr::from_str::<Value>(&read_text(file)).expect("YAML")["items"].take(),
         None if built_in => json!([]),
         None => return None,
     };

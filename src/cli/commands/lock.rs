@@ -74,7 +74,7 @@ impl Lock {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         match self {
             Self::Show(show) => show.run(common).await,
-            Self::Release(release) => release.run(common).await,
+            Self::Release(release) => Box::pin(release.run(common)).await,
         }
     }
 }

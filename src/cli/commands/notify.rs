@@ -52,7 +52,7 @@ impl Notify {
         written.map_err(|error| explain(error, Permission::HALT))?;
         terminal::stderr("waiting for the leader, which checks for this request once a minute\n")?;
         let waiting = session.clock.timeout(test.timeout.unsigned_abs(), result_of(&session, &request));
-        let Ok(result) = waiting.await else {
+        let Ok(result) = Box::pin(waiting).await else {
             let text = format!(
                 "the leader did not respond within {}; it may still send the notification\n  hint: check with `maint \
                  status` that a leader is running and is not older than this maint",

@@ -47,7 +47,7 @@ impl Report {
             report = accept(&session, &report, self.who.name()?, reason).await?;
         }
         let health = match self.name {
-            None => Some(health::assess(&Observed::read(&session).await.input(&session.settings))),
+            None => Some(health::assess(&Box::pin(Observed::read(&session)).await.input(&session.settings))),
             Some(_) => None,
         };
         let (style, now) = (common.style(), session.now());
@@ -58,7 +58,7 @@ impl Report {
                 terminal::stdout(&format!("{current}{title}{}", report_text(&report, style, now)))?;
             }
             Output::Json => {
-                terminal::json(&ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) })?
+                terminal::json(&ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) })?;
             }
         }
         if self.accept.is_some() {

@@ -43,7 +43,7 @@ impl Serve {
             pod: self.pod_name.clone(),
             node: self.node_name.clone(),
         };
-        let reason = match serve(env, owner, settings, options, stop_signal()).await? {
+        let reason = match Box::pin(serve(env, owner, settings, options, stop_signal())).await? {
             ReplicaEnd::Stopped(_) => return Ok(Exit::Success),
             ReplicaEnd::Lost(lost) => format!("lost leadership: {lost}"),
             ReplicaEnd::Overtaken => "a newer leader has written a Maintenance".to_owned(),

@@ -11,7 +11,7 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Fails if the cluster is unreachable or maint's CRDs are not installed.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
-    let observed = Observed::read(&session).await;
+    let observed = Box::pin(Observed::read(&session)).await;
     if observed.lacks_crds {
         return Err(explain(WriteError::NotFound(String::new()), Permission::READ));
     }

@@ -86,7 +86,7 @@ pub fn scan(
             match stream.next() {
                 Some(Err(error)) => {
                     let length = lines(rest).take(error.line().max(1)).map(str::len).sum();
-                    if !mentions_objects(&rest[..length]) && !(error.is_eof() && has_document) {
+                    if !(mentions_objects(&rest[..length]) || (error.is_eof() && has_document)) {
                         (length, Some(Part::Foreign))
                     } else if error.is_eof() {
                         let problem = format!("unexpected end of the JSON document that starts on line {line}");

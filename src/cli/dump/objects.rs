@@ -206,9 +206,8 @@ impl Objects {
             Err(error) => return Err(location.error(format!("invalid document: {error}"), SAVE_AGAIN)),
         };
         let (api_version, kind) = (parse::<String>(envelope.api_version), parse::<String>(envelope.kind));
-        let (api_version, kind) = match (api_version.as_deref().zip(kind.as_deref()), within.typed) {
-            (Some(own), _) | (None, Some(own)) => own,
-            (None, None) => return Ok(None),
+        let Some((api_version, kind)) = api_version.as_deref().zip(kind.as_deref()).or(within.typed) else {
+            return Ok(None);
         };
         let metadata = envelope.metadata.map(|metadata| members(metadata.get())).unwrap_or_default();
         let text = |key: &str| parse::<String>(metadata.get(key).copied()).unwrap_or_default();
@@ -228,7 +227,7 @@ impl Objects {
                 self.mark(subject, coverage);
             }
             _ if (api_version, kind) == (names::OUTPUT_API_VERSION, Snapshot::KIND) => {
-                self.add_snapshot(location, json)?
+                self.add_snapshot(location, json)?;
             }
             _ => {
                 self.count += 1;

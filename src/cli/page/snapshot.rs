@@ -106,7 +106,7 @@ impl Reader {
     pub async fn read(&mut self) -> Loaded {
         let simulated = self.source.simulated.as_ref().and_then(|time| *time.borrow());
         let clock = simulated.map_or(Clock::real(), Clock::simulated);
-        let snapshot = self.snapshot(&clock).await.map_err(|error| format!("{error:#}"));
+        let snapshot = Box::pin(self.snapshot(&clock)).await.map_err(|error| format!("{error:#}"));
         let view = View::new(snapshot.as_ref().map_err(String::as_str), &self.source.settings, clock.now());
         let html = render::html(&view).map_err(|error| format!("cannot render the page: {error}"));
         Loaded { snapshot, html }

@@ -84,7 +84,7 @@ impl Silences {
                 }
             }
             self.with(|runs| {
-                runs.retain(|name, current| current.node.is_some() || (name, &*current) != (&record, &wanted))
+                runs.retain(|name, current| current.node.is_some() || (name, &*current) != (&record, &wanted));
             });
         }
         Ok(())

@@ -84,7 +84,7 @@ impl SimulationCase {
         let workload_faults = distinct(all.collect());
         let events = self.family.events().into_iter().filter(|kind| has(*kind)).collect();
         let chaos = Duration::from_secs(60 + random.below(180));
-        Some((scenario, Plan { chances, evictions, workload_faults, events, chaos, ..self.base_plan() }))
+        Some((scenario, Plan { chances, evictions, workload_faults, chaos, events, ..self.base_plan() }))
     }
 
     /// The shape and plan of a round.
@@ -100,7 +100,7 @@ impl SimulationCase {
             .filter(|kind| chances.get(*kind) == 0 && kind.class() != Class::Condition)
             .collect();
         let chaos = Duration::from_secs(120 + random.below(300));
-        (shape, Plan { chances, events, chaos, ..self.base_plan() })
+        (shape, Plan { chances, chaos, events, ..self.base_plan() })
     }
 
     /// A plan with only the seed and the conditions.

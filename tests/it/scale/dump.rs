@@ -37,7 +37,9 @@ fn save(cluster: &Cluster, folder: &Path, extension: &str, is_one_list: bool) {
             } else if is_yaml && !items.is_empty() {
                 append(&serde_saphyr::to_string(items).expect("YAML"));
             } else {
-                items.iter().for_each(|item| append(&format!("{}{item}", std::mem::replace(&mut separator, ","))));
+                for item in items {
+                    append(&format!("{}{item}", std::mem::replace(&mut separator, ",")));
+                }
             }
             if items.len() < PAGE {
                 break;

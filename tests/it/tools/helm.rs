@@ -90,7 +90,7 @@ fn the_chart_equals_the_kustomize_paths() {
         for objects in [&mut found, &mut expected] {
             objects.get_mut("ConfigMap/maint/maint-config").expect("a configuration")["data"].take();
         }
-        assert_eq!(Vec::from_iter(found.keys()), Vec::from_iter(expected.keys()));
+        assert_eq!(found.keys().collect::<Vec<_>>(), expected.keys().collect::<Vec<_>>());
         for (key, object) in &expected {
             assert_eq!(&found[key], object, "{key}");
         }

@@ -191,6 +191,7 @@ fn serve(pages: Pages, replica: usize) -> String {
         let page = pages.lock().expect("the pages").get(replica).cloned().unwrap_or_else(|| "# EOF\n".to_owned());
         let _ = write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: {}\r\n\r\n{page}", Metrics::CONTENT_TYPE);
     };
+    #[expect(clippy::disallowed_methods, reason = "a server for the test, outside the simulation")]
     std::thread::spawn(move || listener.incoming().flatten().for_each(respond));
     address
 }

@@ -41,7 +41,9 @@ fn conditions_follow_the_run() {
         let mut leader = leader(phase, drained);
         leader.node("worker2")["spec"]["unschedulable"] = json!(cordoned);
         assert_eq!(change(&mut leader), (expected.to_vec(), Vec::new()), "{phase} {drained}");
-        expected.iter().for_each(|kind| add(&mut leader, *kind, CONDITION_REASON));
+        for kind in expected {
+            add(&mut leader, *kind, CONDITION_REASON);
+        }
         assert_eq!(change(&mut leader), (Vec::new(), Vec::new()), "{phase}: written once");
         leader.mutate = |case| case.facts.maintenances = Observation::NotAsked;
         assert_eq!(change(&mut leader), (Vec::new(), Vec::new()), "{phase}: the runs are unknown");

@@ -41,7 +41,9 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
     for (result, node) in runs.chain(skipped).filter(|(_, node)| seen.insert(*node)) {
         groups.entry(result).or_default().push(node);
     }
-    groups.values_mut().for_each(|nodes| nodes.sort_unstable());
+    for nodes in groups.values_mut() {
+        nodes.sort_unstable();
+    }
     groups
 }
 

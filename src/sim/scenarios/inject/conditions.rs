@@ -58,7 +58,7 @@ impl Condition<'_> {
             }
             FaultKind::ControllersDown => self.outage(Outage::ControllerManager).await,
             FaultKind::AdmissionDown => {
-                self.with_objects(dead_webhook().to_vec(), self.outage(Outage::Admission)).await
+                self.with_objects(dead_webhook().to_vec(), self.outage(Outage::Admission)).await;
             }
             FaultKind::NodeServiceDown => {
                 self.sim.with(|_, inner, now| restart_node_service(inner, other, now));
