@@ -97,6 +97,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "namespaces", "", "a webhook for pods that selects namespaces by label"),
     ("list", "configmaps", "", "Cilium's ConfigMap; maint's own ConfigMaps are listed in every run"),
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
+    ("list", "backingimages", "", "a Longhorn volume with a backing image"),
+    ("delete", "maintenances", "", "a retention, which is off by default"),
     ("delete", "maintenancereports", "", "more than twenty clear reports: `power::between_runs`"),
     (
         "patch",
@@ -226,7 +228,7 @@ async fn ensure_nothing_else(kubeconfig: &Path) -> Result<()> {
         (Method::DELETE, "/api/v1/namespaces/case-run/pods/once?dryRun=All", None),
         (Method::PUT, "/apis/coordination.k8s.io/v1/namespaces/maint/leases/other?dryRun=All", Some(json!({}))),
         (Method::PATCH, "/api/v1/namespaces/maint/configmaps/maint-control?dryRun=All", Some(json!({}))),
-        (Method::PATCH, "/api/v1/nodes/worker1/status?dryRun=All", Some(json!({}))),
+        (Method::PUT, "/api/v1/nodes/worker1?dryRun=All", Some(json!({}))),
         (Method::PATCH, "/apis/apps/v1/namespaces/kube-system/deployments/coredns?dryRun=All", Some(json!({}))),
     ];
     ensure_refused(&Client::new(kubeconfig, "the-service").await?, &attempts).await

@@ -305,8 +305,8 @@ fn locks_after_go(log: &Log, received: &[KuredResponse], booted: &BTreeSet<Strin
     Ok(())
 }
 
-/// Checks that maint wrote only Maintenances, reports, Events, `maint.dev/proven`, the Lease, `maint-state`, and probe
-/// tokens.
+/// Checks that maint wrote only Maintenances, reports, Events, `maint.dev/proven`, the Lease, `maint-state`, node
+/// conditions and probe tokens.
 pub fn ensure_only_reporting_writes(log: &Log) -> Result<()> {
     for entry in log.writes() {
         let ours = matches!(
@@ -319,7 +319,13 @@ pub fn ensure_only_reporting_writes(log: &Log) -> Result<()> {
                 | "leases"
                 | "serviceaccounts/token"
         ) || (entry.resource == "configmaps" && matches!(entry.name.as_str(), "maint-state" | ""));
-        ensure!(ours || entry.only_marks_verified(), "written: {} {} {}", entry.verb, entry.resource, entry.uri);
+        ensure!(
+            ours || entry.only_marks_verified() || entry.only_sets_conditions(),
+            "written: {} {} {}",
+            entry.verb,
+            entry.resource,
+            entry.uri
+        );
     }
     ensure!(log.evictions().is_empty(), "{:?}", log.evictions());
     Ok(())

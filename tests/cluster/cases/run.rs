@@ -393,12 +393,12 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified(&name, &["started", "held", "finished"]).await
 }
 
-/// Checks that only Maintenances, Events, the Lease and `maint-state` were written.
+/// Checks that only Maintenances, Events, node conditions, the Lease and `maint-state` were written.
 pub fn ensure_only_own_writes(log: &Log) -> Result<()> {
     for entry in log.writes() {
         let own = matches!(entry.resource.as_str(), "maintenances" | "maintenances/status" | "events" | "leases")
             || (entry.resource == "configmaps" && entry.name == "maint-state");
-        ensure!(own, "written while held: {entry:?}");
+        ensure!(own || entry.only_sets_conditions(), "written while held: {entry:?}");
     }
     ensure!(log.evictions().is_empty(), "evictions while held");
     Ok(())

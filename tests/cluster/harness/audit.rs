@@ -82,6 +82,13 @@ impl Entry {
         self.stage == "ResponseComplete" && (200..300).contains(&self.code)
     }
 
+    /// Whether the request changes nothing but maint's conditions of a node.
+    pub fn only_sets_conditions(&self) -> bool {
+        let is_own = |condition: &Value| condition["reason"] == "MaintRun" || condition["$patch"] == "delete";
+        let conditions = self.request["status"]["conditions"].as_array();
+        self.resource == "nodes/status" && conditions.is_some_and(|conditions| conditions.iter().all(is_own))
+    }
+
     /// Whether it writes annotation `maint.dev/proven` of a node, and nothing else.
     pub fn only_marks_verified(&self) -> bool {
         let sent = &self.request["metadata"];
@@ -171,11 +178,11 @@ impl Log {
         self.0.iter().filter(|entry| entry.succeeded() && entry.resource == resource).filter(deletes).collect()
     }
 
-    /// All successful writes.
+    /// All successful writes. A dry run stores nothing.
     pub fn writes(&self) -> Vec<&Entry> {
         let writes = |entry: &&Entry| {
             matches!(entry.verb.as_str(), "create" | "update" | "patch" | "delete" | "deletecollection")
         };
-        self.0.iter().filter(|entry| entry.succeeded()).filter(writes).collect()
+        self.0.iter().filter(|entry| entry.succeeded() && !entry.uri.contains("dryRun=All")).filter(writes).collect()
     }
 }
