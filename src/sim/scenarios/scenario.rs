@@ -121,13 +121,21 @@ impl Simulation {
         self.until(|sim| phases.contains(&sim.phase().as_str())).await;
     }
 
-    /// Whether the run has finished, its notifications are delivered, and its finalizer is removed.
+    /// Whether the run has finished, its notifications are delivered, its finalizer is removed, and the pods that it
+    /// deleted have terminated.
     pub fn is_at_rest(&self) -> bool {
         let Some(record) = self.object(&record_key(RECORD)) else { return false };
         let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         let outbox = list("/status/outbox");
         let notified = !outbox.is_empty() && outbox.iter().all(crate::invariants::views::is_notified);
-        notified && list("/metadata/finalizers").is_empty() && self.is_finished()
+        let is_terminating = |pod: &Value| {
+            pod["metadata"]["namespace"] == crate::cluster::ACTION_NAMESPACE
+                && !pod["metadata"]["deletionTimestamp"].is_null()
+        };
+        notified
+            && list("/metadata/finalizers").is_empty()
+            && self.is_finished()
+            && !self.cluster.lock().store.all("", "pods").any(|pod| is_terminating(pod))
     }
 }
 
