@@ -41,6 +41,7 @@ const CORPUS: &[(Family, u64, &str)] = &[
     (Family::Rounds, 246, "the same"),
     (Family::Rounds, 386, "pods were evicted seconds after the Node was replaced"),
     (Family::Rounds, 607, "the same after a manual uncordon"),
+    (Family::Rounds, 19_781, "the checker expected an expired instruction of a deleted Maintenance to be delivered"),
     (Family::Rounds, 1_173_450_934_509, "a leader was expected while both replicas were still frozen"),
 ];
 

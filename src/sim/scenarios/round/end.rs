@@ -45,6 +45,7 @@ fn undelivered(history: &History) -> Vec<String> {
     let deleted = last_states(history).into_iter().filter(|record| object::is_deleting(record));
     deleted
         .flat_map(|record| list(record, "/status/outbox"))
+        .filter(|entry| entry.at("/pending/0/obsolete").is_none())
         .filter(|entry| !history.notifications.iter().any(|(id, _)| id == object::text(entry, "/id")))
         .map(|entry| format!("notification was not delivered: {}", object::text(entry, "/text")))
         .collect()
