@@ -6,11 +6,22 @@ use crate::facts::{Facts, Item, Node, PersistentVolume, Pod, Taint};
 ///
 /// Only lasting constraints count: node selectors, node affinity, taints and volumes. Unreadable data pins nothing.
 pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
+    if uses_strict_local_volume(pod, facts) {
+        return true;
+    }
     let Some(nodes) = facts.nodes.known() else { return false };
     let volumes: Vec<&PersistentVolume> = volumes_of(pod, facts).collect();
     !nodes.iter().any(|item| match item {
         Item::Good(other) => other.metadata.name != node && admits(other, pod, &volumes),
         Item::Malformed(_) => true,
+    })
+}
+
+/// Longhorn attaches such a volume only on the node of its replica, but gives its PersistentVolume no node affinity.
+fn uses_strict_local_volume(pod: &Pod, facts: &Facts) -> bool {
+    pod.placement.claims.iter().any(|claim| {
+        let claim = Some(format!("{}/{claim}", pod.metadata.namespace));
+        facts.longhorn_volumes.good().any(|volume| volume.is_strict_local() && volume.claim == claim)
     })
 }
 

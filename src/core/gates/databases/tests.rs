@@ -493,10 +493,21 @@ fn at_most_one_instance_may_be_pinned_to_the_target() {
             pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": pod["spec"]["nodeName"]});
         }
     }
+    fn longhorn(world: &mut World, locality: &str) {
+        for (name, node) in [("pg-1", "worker2"), ("pg-2", "worker2"), ("pg-3", "worker1")] {
+            pod(world, name)["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": name}}]);
+            let mut volume = super::super::testing::longhorn_volume(name, 1, node);
+            volume["spec"]["dataLocality"] = json!(locality);
+            volume["status"]["kubernetesStatus"] = json!({"namespace": "db", "pvcName": name});
+            world.of(SourceId::LonghornVolumes).push(volume);
+        }
+    }
     fn two_here() -> World {
         spread(&["worker2", "worker2", "worker1"])
     }
     const ROWS: &[Row] = &[
+        ("two strict-local", two_here, |w| longhorn(w, "strict-local"), start, Status::Block, Reason::DatabaseIncomplete, "2 of the 3 instances"),
+        ("two best-effort", two_here, |w| longhorn(w, "best-effort"), start, Status::Pass, Reason::Passed, "can tolerate"),
         ("one", three, pin, start, Status::Pass, Reason::Passed, "can tolerate"),
         ("two", two_here, pin, start, Status::Block, Reason::DatabaseIncomplete, "2 of the 3 instances"),
         ("two that can move", two_here, |_| {}, start, Status::Pass, Reason::Passed, "can tolerate"),

@@ -78,7 +78,7 @@ struct Workload {
 type Places = Vec<Option<usize>>;
 
 fn shapes() -> impl proptest::strategy::Strategy<Value = Shape> {
-    let nodes = (prop::collection::vec(prop::bool::weighted(0.3), 1..=5), 0..5_usize, 0..5_usize);
+    let nodes = (prop::collection::vec(prop::bool::weighted(0.2), 1..=5), 0..5_usize, 0..5_usize);
     let spread = prop::sample::select(vec![Spread::None, Spread::OnePerNode, Spread::OnePerZone]);
     let dns = (1..=3_usize, prop::bool::weighted(0.2), spread, 1..=2_u32, 1..=2_u32);
     let postgres = (0..=3_usize, any::<bool>(), any::<bool>()).prop_map(|(instances, budget, local)| Postgres {
@@ -336,5 +336,5 @@ fn clear_start_passes_the_handover() {
         Ok(())
     });
     result.unwrap_or_else(|error| panic!("{error}"));
-    assert!(started.get() * 5 >= cases, "only {} of {cases} shapes start a run", started.get());
+    assert!(started.get() * 4 >= cases, "only {} of {cases} shapes start a run", started.get());
 }
