@@ -8,7 +8,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use crate::api::record::MaintenanceReport;
 use crate::api::{ReportKind, Verdict};
@@ -18,7 +18,7 @@ use crate::health::{self, Level};
 use crate::kured::{LockLocations, find_locks, inspect_lock};
 use crate::matrix::{CellVerdict, Matrix};
 use crate::monitor::{DnsHealth, open, verdict_of};
-use crate::windows::{self, WindowState};
+use crate::windows::WindowState;
 
 pub use runs::Runs;
 
@@ -75,7 +75,7 @@ fn count(items: impl Iterator) -> i64 {
 
 /// The mode and the windows.
 pub fn of_settings(settings: &Settings, now: Timestamp) -> Vec<Metric> {
-    let state = windows::state(&settings.windows, SignedDuration::ZERO, now);
+    let state = settings.schedule().state(now);
     let (is_open, next, last) = match state {
         WindowState::Open(_) => (true, None, None),
         WindowState::Closed(closed) => (false, closed.next, closed.last),

@@ -11,11 +11,13 @@
 //! Only the `occurrence` module expands a window into occurrences.
 
 mod occurrence;
+mod schedule;
 mod state;
 #[cfg(test)]
 mod tests;
 mod time_format;
 
-pub use occurrence::{Occurrence, ended, next_occurrences};
-pub use state::{Closed, Open, WindowState, state};
+pub use occurrence::Occurrence;
+pub use schedule::Schedule;
+pub use state::{Closed, Open, WindowState};
 pub use time_format::{local, local_and_utc, local_time, utc_time};

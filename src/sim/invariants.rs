@@ -28,7 +28,6 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::config::Settings;
-use maint_core::windows;
 use serde_json::Value;
 
 use crate::apiserver::ObjectKey;
@@ -99,7 +98,7 @@ impl Rules {
     pub fn of(settings: &Settings, start: Timestamp) -> Self {
         let until = start.saturating_add(HORIZON).unwrap_or(Timestamp::MAX);
         let since = start.saturating_sub(HORIZON).unwrap_or(Timestamp::MIN);
-        let occurrences = windows::ended(&settings.windows, since, until).into_iter();
+        let occurrences = settings.schedule().ended(since, until).into_iter();
         Self {
             max_unavailable: usize::try_from(settings.limits.max_unavailable).unwrap_or(usize::MAX),
             ignored_nodes: settings.limits.ignore_nodes.clone(),

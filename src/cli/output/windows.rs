@@ -2,14 +2,12 @@
 
 use std::fmt::Write as _;
 
+use jiff::Timestamp;
 use jiff::civil::Date;
-use jiff::{SignedDuration, Timestamp};
 use maint_core::api::{Status, names};
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::text::duration;
-use maint_core::windows::{
-    self, Occurrence, WindowState, local, local_and_utc, local_time, next_occurrences, utc_time,
-};
+use maint_core::windows::{Occurrence, WindowState, local, local_and_utc, local_time, utc_time};
 use serde::Serialize;
 
 use super::table::table;
@@ -91,17 +89,12 @@ pub struct OccurrenceReport {
 impl WindowsReport {
     /// Evaluates the configured windows at `now`.
     pub fn new(settings: &Settings, now: Timestamp, clock: Clock) -> Self {
-        let expected = SignedDuration::from_secs(settings.expected_duration_seconds);
-        let all = &settings.windows;
+        let schedule = settings.schedule();
         let to_report = |opening: Occurrence| {
-            // Adjacent windows merge, so the open period may end later than this occurrence.
-            let latest_start = match windows::state(all, expected, opening.starts_at) {
-                WindowState::Open(open) if open.latest_start >= opening.starts_at => Some(open.latest_start),
-                _ => None,
-            };
+            let latest_start = schedule.latest_start(&opening);
             OccurrenceReport::new(opening, latest_start)
         };
-        let (open, last) = match windows::state(all, expected, now) {
+        let (open, last) = match schedule.state(now) {
             WindowState::Closed(closed) => (None, closed.last.map(to_report)),
             WindowState::Open(open) => {
                 let (since, latest_start, ends_at) = (open.since, open.latest_start, open.ends_at);
@@ -121,7 +114,7 @@ impl WindowsReport {
             may_start: in_time && settings.mode == Mode::Auto,
             open,
             last,
-            next: next_occurrences(all, now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
+            next: schedule.next(now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
         }
     }
 

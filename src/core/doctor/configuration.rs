@@ -1,6 +1,6 @@
 //! Family `configuration`: settings that are valid, but with which maint cannot work or never acts.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::api::{GateId, Reason, SourceId, Status};
@@ -8,7 +8,7 @@ use crate::config::{Mode, Settings, Window};
 use crate::election::LeaseTiming;
 use crate::facts::Observation;
 use crate::text::{count, duration};
-use crate::windows::{self, WindowState, next_occurrences};
+use crate::windows::WindowState;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Configuration,
@@ -48,9 +48,8 @@ pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
 
 /// Whether the window, joined with adjacent ones, is ever open long enough.
 fn fits_a_run(window: &Window, settings: &Settings, now: Timestamp) -> bool {
-    let expected = SignedDuration::from_secs(settings.expected_duration_seconds);
-    next_occurrences(std::slice::from_ref(window), now, OCCURRENCES).iter().any(|occurrence| {
-        let state = windows::state(&settings.windows, expected, occurrence.starts_at);
+    settings.schedule().only(std::slice::from_ref(&window.name)).next(now, OCCURRENCES).iter().any(|occurrence| {
+        let state = settings.schedule().state(occurrence.starts_at);
         matches!(state, WindowState::Open(open) if open.latest_start >= open.since)
     })
 }

@@ -9,8 +9,6 @@
 
 use std::collections::BTreeSet;
 
-use jiff::SignedDuration;
-
 use super::support::clocks;
 use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
@@ -18,7 +16,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfR
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
 use crate::mutant;
-use crate::windows::{self, Closed, Occurrence, Open, WindowState, local_and_utc};
+use crate::windows::{Closed, Occurrence, Open, WindowState, local_and_utc};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -80,8 +78,7 @@ fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
 }
 
 fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
-    let expected = SignedDuration::from_secs(input.settings.expected_duration_seconds);
-    match windows::state(&input.settings.windows, expected, input.now) {
+    match input.settings.schedule().state(input.now) {
         WindowState::Closed(closed) => {
             mutant!(StartsAnytime => return String::new());
             report_closed(draft, &closed);

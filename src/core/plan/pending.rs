@@ -1,7 +1,5 @@
 //! The Pending phase: a request that has not changed the cluster yet.
 
-use jiff::SignedDuration;
-
 use super::persist::records_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
@@ -11,7 +9,7 @@ use crate::api::{Action, Lenient, Moment, Outcome, Phase, Strategy, Time, Trigge
 use crate::config::Scope;
 use crate::facts::Node;
 use crate::gates;
-use crate::windows::{self, WindowState};
+use crate::windows::WindowState;
 
 /// Prefix of the status message of a blocked request.
 const WAITS: &str = "waits: ";
@@ -197,8 +195,7 @@ fn start_window(run: &Run<'_>) -> Option<WindowRecord> {
 }
 
 fn windows_now(run: &Run<'_>) -> WindowState {
-    let settings = run.input.settings;
-    windows::state(&settings.windows, SignedDuration::from_secs(settings.expected_duration_seconds), run.input.now)
+    run.input.settings.schedule().state(run.input.now)
 }
 
 /// Polls a blocked request slowly. Outside a window, also wakes when the next one opens.

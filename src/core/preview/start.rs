@@ -1,15 +1,12 @@
 //! Determines when a run would start.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde::Serialize;
 
 use super::Input;
 use crate::api::{Finding, GateId, Trigger};
 use crate::config::{Mode, Settings};
-use crate::windows::{self, Occurrence, WindowState, local_and_utc, next_occurrences};
-
-/// Number of window occurrences to search for one that is long enough.
-const MAX_OCCURRENCES: u8 = 14;
+use crate::windows::{WindowState, local_and_utc};
 
 crate::api::names! {
     /// When a run would start.
@@ -72,8 +69,8 @@ fn is_window_blocked(findings: &[Finding]) -> bool {
 }
 
 fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
-    let expected = SignedDuration::from_secs(settings.expected_duration_seconds);
-    let open = match windows::state(&settings.windows, expected, at) {
+    let schedule = settings.schedule();
+    let open = match schedule.state(at) {
         WindowState::Open(open) => Some(open),
         WindowState::Closed(_) => None,
     };
@@ -91,12 +88,7 @@ fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
             ..StartTime::of(Begin::Now, message)
         };
     }
-    // Adjacent windows form one period, so check the time left from the start of the occurrence.
-    let with_room = |opening: Occurrence| match windows::state(&settings.windows, expected, opening.starts_at) {
-        WindowState::Open(open) if open.latest_start >= opening.starts_at => Some((opening, open.latest_start)),
-        _ => None,
-    };
-    match next_occurrences(&settings.windows, at, MAX_OCCURRENCES).into_iter().find_map(with_room) {
+    match schedule.next_start(at) {
         Some((opening, latest)) => {
             let message = format!(
                 "not before {}, when window {} opens; latest start {}",

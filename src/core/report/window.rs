@@ -13,8 +13,8 @@ use jiff::Timestamp;
 use crate::api::record::{Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan};
 use crate::api::{Outcome, Phase, Time, Trigger};
 use crate::config::{Mode, Settings};
+use crate::mutant;
 use crate::notification::started_at;
-use crate::{mutant, windows};
 
 use skipped::Skipped;
 
@@ -127,7 +127,7 @@ pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
 pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> MaintenanceReportStatus {
     let results = Results { runs: runs(input), skipped: skipped::find(input) };
     let verdict = results.verdict(input.settings.mode);
-    let next = windows::next_occurrences(&input.settings.windows, input.now, 1).pop();
+    let next = input.settings.schedule().next(input.now, 1).pop();
     let mut outbox = Vec::new();
     let uid = report.metadata.uid.as_deref().unwrap_or_default();
     summary::notification(input, &results, verdict, next.as_ref()).queue(&mut outbox, uid, input.now);

@@ -4,6 +4,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
+use super::Schedule;
 use crate::config::{Weekday, Window, Zone};
 
 /// How many days earlier a window that is still open may have started: the maximum duration, plus two days for time
@@ -39,30 +40,32 @@ impl Occurrence {
     }
 }
 
-/// Returns the next `count` occurrences after `now`, earliest first, with ties in configuration order. There are fewer
-/// only without windows or at the end of the timestamp range.
-pub fn next_occurrences(windows: &[Window], now: Timestamp, count: u8) -> Vec<Occurrence> {
-    let horizon = days_after(now, 7 * (i64::from(count) + SPARE_WEEKS));
-    let mut found = occurrences(windows, now, horizon);
-    found.retain(|occurrence| occurrence.starts_at > now);
-    found.truncate(usize::from(count));
-    found
-}
+impl Schedule<'_> {
+    /// Returns the next `count` occurrences after `now`, earliest first, with ties in configuration order. There are fewer
+    /// only without windows or at the end of the timestamp range.
+    pub fn next(&self, now: Timestamp, count: u8) -> Vec<Occurrence> {
+        let horizon = days_after(now, 7 * (i64::from(count) + SPARE_WEEKS));
+        let mut found = self.occurrences(now, horizon);
+        found.retain(|occurrence| occurrence.starts_at > now);
+        found.truncate(usize::from(count));
+        found
+    }
 
-/// Returns the occurrences that ended after `from` and at or before `to`, sorted by end time.
-pub fn ended(windows: &[Window], from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
-    let mut found = occurrences(windows, from, to);
-    found.retain(|occurrence| occurrence.ends_at <= to);
-    found.sort_by(|a, b| (a.ends_at, &a.window).cmp(&(b.ends_at, &b.window)));
-    found
-}
+    /// Returns the occurrences that ended after `from` and at or before `to`, sorted by end time.
+    pub fn ended(&self, from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
+        let mut found = self.occurrences(from, to);
+        found.retain(|occurrence| occurrence.ends_at <= to);
+        found.sort_by(|a, b| (a.ends_at, &a.window).cmp(&(b.ends_at, &b.window)));
+        found
+    }
 
-/// Returns the occurrences that end after `from` and start at or before `to`, sorted by start time.
-pub(super) fn occurrences(windows: &[Window], from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
-    let mut found: Vec<Occurrence> = windows.iter().flat_map(|window| of_window(window, from, to)).collect();
-    // The sort is stable, so ties stay in configuration order.
-    found.sort_by_key(|occurrence| occurrence.starts_at);
-    found
+    /// Returns the occurrences that end after `from` and start at or before `to`, sorted by start time.
+    pub(super) fn occurrences(&self, from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
+        let mut found: Vec<Occurrence> = self.windows.iter().flat_map(|window| of_window(window, from, to)).collect();
+        // The sort is stable, so ties stay in configuration order.
+        found.sort_by_key(|occurrence| occurrence.starts_at);
+        found
+    }
 }
 
 fn of_window(window: &Window, from: Timestamp, to: Timestamp) -> Vec<Occurrence> {

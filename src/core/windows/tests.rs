@@ -4,7 +4,7 @@ mod properties;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Open, WindowState, local_and_utc, next_occurrences, state};
+use super::{Occurrence, Open, Schedule, WindowState, local_and_utc};
 use crate::config::{Weekday, Window, Zone};
 
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
@@ -25,6 +25,14 @@ fn window(text: &str) -> Window {
         length => (Some(length.parse().expect("a length")), None),
     };
     Window { name, days, start, duration, end, zone: word().parse().expect("a zone") }
+}
+
+fn state(windows: &[Window], expected: SignedDuration, now: Timestamp) -> WindowState {
+    Schedule::new(windows, expected).state(now)
+}
+
+fn next_occurrences(windows: &[Window], now: Timestamp, count: u8) -> Vec<Occurrence> {
+    Schedule::new(windows, HOUR).next(now, count)
 }
 
 fn windows(text: &str) -> Vec<Window> {

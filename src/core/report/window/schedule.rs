@@ -7,7 +7,6 @@ use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
 use crate::mutant;
-use crate::windows;
 
 /// How far back a missing report is still created.
 const LOOKBACK: SignedDuration = SignedDuration::from_hours(24);
@@ -17,7 +16,7 @@ const MAX_DELAY: SignedDuration = SignedDuration::from_hours(2);
 /// The window occurrences that ended within the last day, oldest first.
 pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
     let from = now.saturating_sub(LOOKBACK).unwrap_or(now);
-    let ended = windows::ended(&settings.windows, from, now);
+    let ended = settings.schedule().ended(from, now);
     ended
         .into_iter()
         .map(|opening| WindowSpan {

@@ -3,8 +3,8 @@
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
-use super::super::{Occurrence, WindowState, next_occurrences, state};
-use super::{HOUR, at};
+use super::super::{Occurrence, WindowState};
+use super::{HOUR, at, next_occurrences, state};
 use crate::config::{TimeOfDay, Weekday, Window, WindowDuration};
 
 /// Zones with different clock changes: none, one hour in both hemispheres, 30 minutes, around midnight, and a full day.
