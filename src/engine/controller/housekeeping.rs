@@ -44,21 +44,24 @@ impl Housekeeping {
         reports: &[&MaintenanceReport],
     ) {
         let (ReportContext { reports: api, guard, clock, .. }, until) = (context, context.clock.instant() + TIME_LIMIT);
-        for index in (0..runs.len() + reports.len()).take_while(|_| clock.instant() < until) {
-            let (name, result) = match runs.get(index) {
-                Some(run) => (Some(&run.metadata.name), api.delete_run(guard, &run.metadata).await),
-                None => (
-                    reports[index - runs.len()].metadata.name.as_ref(),
-                    api.delete(guard, reports[index - runs.len()]).await,
-                ),
-            };
-            if result.is_ok() {
-                tracing::info!(name, "deleted an expired record");
-            }
-            if !self.may_continue("delete an expired record", result) {
-                break;
+        for run in runs.iter().take_while(|_| clock.instant() < until) {
+            if !self.deleted(Some(&run.metadata.name), api.delete_run(guard, &run.metadata).await) {
+                return;
             }
         }
+        for report in reports.iter().take_while(|_| clock.instant() < until) {
+            if !self.deleted(report.metadata.name.as_deref(), api.delete(guard, report).await) {
+                return;
+            }
+        }
+    }
+
+    /// Logs the result of a deletion, and returns whether the next may follow.
+    fn deleted(&mut self, name: Option<&str>, result: Result<(), WriteError>) -> bool {
+        if result.is_ok() {
+            tracing::info!(name, "deleted an expired record");
+        }
+        self.may_continue("delete an expired record", result)
     }
 
     fn may_continue(&mut self, what: &'static str, result: Result<(), WriteError>) -> bool {
