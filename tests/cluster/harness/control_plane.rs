@@ -59,6 +59,8 @@ struct Placement {
 
 /// The components that each connect to a single API server.
 const CONTROLLERS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
+/// The interval for checking whether a controller has to be restarted.
+const SUPERVISION_PERIOD: Duration = Duration::from_millis(200);
 
 impl ControlPlane {
     /// Starts all processes. Use `wait_ready` to wait for them.
@@ -159,7 +161,7 @@ impl ControlPlane {
                     eprintln!("cluster: {error:#}");
                 }
             }
-            tokio::time::sleep(Duration::from_millis(200)).await;
+            tokio::time::sleep(SUPERVISION_PERIOD).await;
         }
     }
 

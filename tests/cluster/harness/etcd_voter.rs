@@ -12,6 +12,8 @@ use super::kubelet::Kubelet;
 use super::net::NODES;
 use super::{node_name, now};
 
+const HEARTBEAT_PERIOD: Duration = Duration::from_secs(3);
+
 /// The state of one node's condition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Voter {
@@ -52,11 +54,11 @@ impl Voters {
         loop {
             for (i, client) in (1..=NODES).zip(&clients) {
                 if kubelets[i - 1].is_up() && plane.is_server_running(i) && self.state(i) != Voter::Silent {
-                    // A server that is still starting is retried in 3 s.
+                    // A server that is still starting is retried with the next heartbeat.
                     write(client, i, self.state(i)).await.ok();
                 }
             }
-            tokio::time::sleep(Duration::from_secs(3)).await;
+            tokio::time::sleep(HEARTBEAT_PERIOD).await;
         }
     }
 }

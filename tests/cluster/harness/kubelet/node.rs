@@ -12,6 +12,7 @@ use super::super::{now, now_micros};
 use super::{Shared, condition};
 
 const LEASE_PERIOD: Duration = Duration::from_secs(3);
+const RETRY_DELAY: Duration = Duration::from_millis(300);
 /// The status is updated every this many Lease renewals, which also restores a node that was marked unknown.
 const STATUS_EVERY: u32 = 3;
 
@@ -27,7 +28,7 @@ pub(super) async fn heartbeat(shared: Arc<Shared>, boot_id: String) {
                 tokio::time::sleep(LEASE_PERIOD).await;
             }
             // No API server is ready. Retry soon, as a real kubelet does.
-            Err(_) => tokio::time::sleep(Duration::from_millis(300)).await,
+            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
         }
     }
 }
