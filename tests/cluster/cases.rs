@@ -17,6 +17,7 @@ mod plane;
 mod pod_log;
 mod power;
 mod reboots;
+mod retention;
 mod run;
 mod run_canary;
 mod run_commands;
@@ -69,6 +70,7 @@ pub const PER_COMMIT: &[&str] = &[
     "drain::webhook_refusal_delays_only_its_pod",
     "deploy::manifests_are_accepted_without_a_warning",
     "deploy::user_roles_are_minimal",
+    "retention::deletes_only_expired_records",
     "pod_log::least_privilege",
     "kured::leader_changes_between_go_and_lock",
 ];
@@ -88,6 +90,7 @@ pub fn all() -> Vec<Case> {
         drain::cases(),
         deploy::cases(),
         power::cases(),
+        retention::cases(),
         pod_log::cases(),
         kured_night::cases(),
         kured_faults::cases(),
