@@ -31,7 +31,7 @@ pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };
 pub use phase::{Action, MessageKind, Outcome, Phase};
-pub use record::{Acceptance, CheckRecord, ReportKind};
+pub use record::{Acceptance, CheckRecord, ReportKind, RequestCause};
 pub use remediation::{Remediation, SelfResolving};
 pub use source::SourceId;
 pub(crate) use source::source_table;

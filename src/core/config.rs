@@ -15,6 +15,7 @@ mod matrix;
 mod monitor;
 mod notify;
 mod parse;
+mod requests;
 mod retention;
 mod rules;
 mod run;
@@ -40,6 +41,7 @@ pub use matrix::MatrixSettings;
 pub use monitor::MonitorSettings;
 pub use notify::{Notify, ReceiverKind, ReceiverSettings, SecretSource, Severity};
 pub use parse::{ConfigError, ConfigErrors};
+pub use requests::RequestSettings;
 pub use retention::Retention;
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
@@ -98,6 +100,9 @@ pub struct Settings {
     pub run: RunSettings,
     /// How nodes are drained.
     pub drain: DrainSettings,
+    /// What requests an unattended reboot.
+    #[serde(skip_serializing_if = "RequestSettings::is_empty")]
+    pub requests: RequestSettings,
     /// How nodes are rebooted.
     pub action: ActionSettings,
     /// A pod that verifies the node after it returns.
@@ -145,6 +150,7 @@ impl Default for Settings {
             matrix: MatrixSettings::default(),
             run: RunSettings::default(),
             drain: DrainSettings::default(),
+            requests: RequestSettings::default(),
             action: ActionSettings::default(),
             canary: Canary::default(),
             kured: KuredSettings::default(),

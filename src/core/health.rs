@@ -5,6 +5,7 @@
 mod delivery;
 mod lock;
 mod nodes;
+mod requests;
 mod runs;
 mod service;
 #[cfg(test)]
@@ -189,6 +190,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     if problems.is_empty() {
         problems = runs::blocked(input);
     }
+    problems.extend(requests::problems(input));
     problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), problem.kind));
     Health { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
 }

@@ -34,6 +34,7 @@ pub mod post_check;
 pub mod preview;
 pub mod rbac;
 pub mod report;
+pub mod requests;
 pub mod retention;
 #[cfg(test)]
 mod sample;

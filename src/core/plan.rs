@@ -48,7 +48,6 @@
 //!   the sentinel keeps kured querying, which shows when the `go` is spent. The run then removes the sentinel, and
 //!   releases the lock last.
 
-mod annotated;
 mod back_out;
 mod before_commit;
 mod canary;
@@ -89,8 +88,6 @@ use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
 
-pub(crate) use annotated::unattended_action;
-pub use annotated::{ANNOTATED_SOURCES, AnnotationRequest, annotated_nodes, annotation_requests};
 pub use canary::CANARY_REASONS;
 pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry};

@@ -22,7 +22,7 @@ use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
 use crate::gates::{self, GateInput, RunContext, evaluate, is_action_pod, sources_of};
-use crate::plan::unattended_action;
+use crate::requests::{trigger_action, triggers_of, unattended_action};
 use crate::state::{FindingTimes, fill_since_from_request};
 
 pub use action::{Reboot, Route, Routes};
@@ -155,11 +155,11 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     Ok(build(input, name, Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() }))
 }
 
-/// Builds the preview of a manual run that has not been requested yet. It would replace any pending request.
+/// Builds the preview of a run that has not been requested yet. It would replace any pending request.
 pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: ActionChoice) -> Preview {
     let (strategy, strategy_reason) = strategy_of(scope, spec.strategy == Some(Strategy::Drain.into()));
     let overrides = spec.overrides.iter().map(|one| one.gate.as_str()).collect();
-    let (scope, trigger) = (scope.clone(), Trigger::Manual);
+    let (scope, trigger) = (scope.clone(), spec.trigger.get().unwrap_or(Trigger::Manual));
     build(
         input,
         &spec.node_name,
@@ -238,7 +238,9 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
     if let Some(record) = request
         && let Ok(action) = record.action.get()
     {
-        return ActionChoice { action: Some(action), reason: format!("set by Maintenance {}", record.metadata.name) };
+        let by = record.request.description.as_ref().map(|by| format!(", requested by {by}")).unwrap_or_default();
+        let reason = format!("set by Maintenance {}{by}", record.metadata.name);
+        return ActionChoice { action: Some(action), reason };
     }
     if !scope.reboots {
         let reason = format!("this scope does not reboot; use maint run NODE --scope {} -- COMMAND", scope.name);
@@ -253,6 +255,14 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
             Some(route) => ActionChoice { action: Some(route.action), reason: route.how.to_owned() },
             None => ActionChoice { action: None, reason: obstacles.join("; ") },
         };
+    }
+    let target = facts.nodes.good().find(|one| one.metadata.name == node);
+    if let Some(trigger) = target.and_then(|node| triggers_of(node, settings, input.now).into_iter().next()) {
+        let (action, reason) = match trigger_action(facts, settings) {
+            Ok(action) => (Some(action), format!("chosen for the request by {}", trigger.name)),
+            Err(why) => (None, why),
+        };
+        return ActionChoice { action, reason };
     }
     match unattended_action(input.facts, input.settings) {
         Ok(Action::Kured) => ActionChoice {

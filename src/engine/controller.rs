@@ -28,7 +28,7 @@ mod watch;
 pub use manager::{Controller, ControllerEnd};
 pub use monitor::Monitor;
 pub use outbox::Dispatcher;
-pub use reboot_requests::RebootRequests;
+pub use reboot_requests::{RebootRequests, poll_requests};
 pub use receipts::Receipts;
 pub use receiver_checks::ReceiverChecks;
 pub use reconciler::{Ports, Reconciler, ReconcilerEnd};

@@ -140,6 +140,8 @@ pub struct State {
     pub servers_down: BTreeSet<String>,
     /// Action pods (by node) whose reboot is under way.
     pub acting: BTreeMap<String, ObjectKey>,
+    /// By node, the content of the sentinel file that a pod has created.
+    pub sentinels: BTreeMap<String, String>,
     /// The random source for names and boot IDs.
     pub random: Random,
     /// The Longhorn model, if active. Without it, Longhorn objects stay as the scenario sets them.
@@ -166,6 +168,7 @@ impl World {
             down: BTreeSet::new(),
             servers_down: BTreeSet::new(),
             acting: BTreeMap::new(),
+            sentinels: BTreeMap::new(),
             random: Random::new(seed),
             longhorn: None,
             longhorn_published: None,
@@ -202,6 +205,16 @@ impl World {
     /// Whether a node is down.
     pub fn is_down(&self, node: &str) -> bool {
         self.state.down.contains(node)
+    }
+
+    /// Whether a node has a sentinel file that a pod has created.
+    pub fn has_sentinel(&self, node: &str) -> bool {
+        self.state.sentinels.contains_key(node)
+    }
+
+    /// Removes that file, as a reboot does.
+    pub fn remove_sentinel(&mut self, node: &str) {
+        self.state.sentinels.remove(node);
     }
 
     /// When the next event is due.

@@ -98,7 +98,7 @@ impl<'a> Demo<'a> {
         let mut setup = scenario.simulation.setup(&plan());
         setup.begin = start;
         setup.settings.windows = scenario.windows(start);
-        // Lets users request reboots themselves, because a pod cannot create the fake kured's sentinel.
+        // Lets users request reboots themselves.
         setup.settings.action.pod =
             PodAction { enabled: true, image: "demo@sha256:00".to_owned(), ..PodAction::default() };
         if let Some(listeners) = listeners {

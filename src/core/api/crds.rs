@@ -22,7 +22,7 @@ const SPEC_SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/sp
 /// Fields that cannot change after creation.
 const IMMUTABLE: &[&str] = &["nodeName", "scope", "action", "trigger"];
 /// Optional fields that cannot be added, changed or removed after creation.
-const IMMUTABLE_OPTIONAL: &[&str] = &["strategy", "startTimeoutSeconds", "bootID"];
+const IMMUTABLE_OPTIONAL: &[&str] = &["strategy", "startTimeoutSeconds", "bootID", "cause"];
 /// Fields that can be set only once, so that two clients never run the same command.
 const WRITE_ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
 

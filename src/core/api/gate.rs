@@ -138,7 +138,7 @@ names! {
     Trigger, "trigger", {
         /// Requested by a user.
         Manual = "manual",
-        /// Requested by kured, an annotation, a condition or an uptime limit.
+        /// Requested by kured, a trigger on the node, or `maint reboot --tonight`.
         Unattended = "unattended",
     }
 }

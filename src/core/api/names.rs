@@ -14,6 +14,8 @@ pub const ANNOTATION_OWNER: &str = "maint.dev/owner";
 pub const ANNOTATION_HOLD: &str = "maint.dev/hold";
 /// Node annotation that requests a reboot. Its value is the reason.
 pub const ANNOTATION_REBOOT_REQUESTED: &str = "maint.dev/reboot-requested";
+/// Node annotation: for each condition and label of `[requests]` that is set, the boot ID in which it was first seen.
+pub const ANNOTATION_TRIGGERS: &str = "maint.dev/triggers";
 /// Node annotation: {bootID, at}, written when a run or post-check has verified the node.
 pub const ANNOTATION_PROVEN: &str = "maint.dev/proven";
 

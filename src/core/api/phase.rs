@@ -93,7 +93,8 @@ names! {
         Cancelled = "Cancelled",
         /// A newer request replaced this one.
         Superseded = "Superseded",
-        /// The reboot request no longer applies: the node has rebooted, or kured has stopped querying.
+        /// The reboot request no longer applies: the node has rebooted, its trigger is gone, or kured has stopped
+        /// querying.
         WishWithdrawn = "WishWithdrawn",
         /// The Maintenance was deleted.
         RecordDeleted = "RecordDeleted",

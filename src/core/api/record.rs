@@ -5,6 +5,7 @@
 
 mod action;
 mod canary;
+mod cause;
 mod check;
 mod dns;
 mod incident;
@@ -18,6 +19,8 @@ use serde::{Deserialize, Serialize};
 
 pub use action::ActionFailure;
 pub use canary::{CanaryRecord, CanaryResult, QueryCounts};
+pub use cause::RequestCause;
+pub(crate) use cause::describe_request;
 pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use dns::{DnsEvent, DnsRecord};
 pub use incident::{Incident, IncidentKind};
@@ -30,6 +33,16 @@ pub use report::{
 pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
 
 impl Maintenance {
+    /// The name, which every stored object has.
+    pub fn name(&self) -> &str {
+        self.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    /// When the Maintenance was created.
+    pub fn created(&self) -> Option<jiff::Timestamp> {
+        self.metadata.creation_timestamp.as_ref().map(|time| time.0)
+    }
+
     /// The phase. Without a status it is Pending. A phase that this version does not know counts as Held.
     pub fn phase(&self) -> Phase {
         self.status.as_ref().map_or(Phase::Pending, |status| status.phase.effective())
@@ -79,6 +92,9 @@ pub struct MaintenanceSpec {
     /// The reason given by the requester.
     #[serde(default)]
     pub reason: String,
+    /// What made an unattended request: `user`, `annotation`, `condition`, `label` or `uptime`. Not set for kured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Lenient<RequestCause>>,
     /// The boot ID that the reboot request applies to. The request ends when the node's boot ID changes.
     #[serde(rename = "bootID", default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
@@ -426,7 +442,7 @@ pub struct WithdrawnGrant {
     pub used: bool,
 }
 
-/// The sentinel file of a manual reboot.
+/// The sentinel file of a reboot that kured did not request.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Sentinel {

@@ -6,6 +6,7 @@ mod drain;
 mod kured;
 mod matrix;
 mod notify;
+mod requests;
 mod windows;
 mod workloads;
 
@@ -251,6 +252,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule { help: "see runbooks/operations/custom-gates.md in the maint repository for all keys", check: custom::gates },
     Rule { help: "the canary needs a DNS name, and limits that allow it to both pass and fail", check: canary::keys },
+    Rule { help: "see runbooks/guide/requests.md in the maint repository for the triggers", check: requests::keys },
     Rule {
         help: "a database needs a namespace, a label selector and at least one instance",
         check: workloads::databases,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, TriState};
+use super::{Condition, Fields, Malformed, Metadata, Request, TriState};
 use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Strategy, Trigger, Verdict, names};
 
 /// A Maintenance.
@@ -23,6 +23,8 @@ pub struct Maintenance {
     pub created: Option<Timestamp>,
     /// `spec.trigger`: `manual` or `unattended`.
     pub trigger: Lenient<Trigger>,
+    /// What was requested.
+    pub request: Request,
     /// `spec.scope`
     pub scope: String,
     /// `spec.action`: what performs the reboot.
@@ -92,6 +94,7 @@ impl Source for Maintenance {
             node_name: spec.str("nodeName")?.to_owned(),
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
             trigger: spec.optional_str("trigger")?.unwrap_or_default().into(),
+            request: Request::of(&spec, status.as_ref())?,
             scope: spec.optional_str("scope")?.unwrap_or_default().to_owned(),
             action: spec.optional_str("action")?.unwrap_or_default().into(),
             strategy: spec.optional_str("strategy")?.map(Lenient::from),

@@ -300,6 +300,10 @@ pub(super) fn describe_other_maintenance(
 /// Checks that kured requested the reboot, by a recorded query that its address or kured's metric confirmed.
 fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenances: Option<&[&Maintenance]>) {
     let record = maintenances.unwrap_or_default().iter().find(|record| is_own(input, &record.metadata.uid));
+    if record.is_some_and(|record| record.request.cause.is_some()) {
+        // The request is not kured's, so it needs no query.
+        return;
+    }
     let query = record.and_then(|record| {
         let text = record.metadata.annotations.get(ANNOTATION_ASKED)?;
         let object = format!("Maintenance {}", record.metadata.name);

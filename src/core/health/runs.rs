@@ -23,25 +23,17 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     problems
 }
 
-fn name_of(record: &Maintenance) -> &str {
-    record.metadata.name.as_deref().unwrap_or_default()
-}
-
-fn created(record: &Maintenance) -> Option<Timestamp> {
-    record.metadata.creation_timestamp.as_ref().map(|time| time.0)
-}
-
 /// When the current phase started.
 fn entered(record: &Maintenance) -> Option<Timestamp> {
     record.status.as_ref()?.step_started_at.as_ref().and_then(Time::instant)
 }
 
 fn of_run(kind: ProblemKind, level: Level, summary: String, record: &Maintenance) -> Problem {
-    let show = || NextStep::required("For details", format!("maint show {}", quoted(name_of(record))));
+    let show = || NextStep::required("For details", format!("maint show {}", quoted(record.name())));
     let next = record.next_steps().into_iter().next().unwrap_or_else(show);
     let cause = record.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
         let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
-        format!("run {}{outcome}{}{message}", name_of(record), if message.is_empty() { "" } else { ": " })
+        format!("run {}{outcome}{}{message}", record.name(), if message.is_empty() { "" } else { ": " })
     });
     Problem::new(kind, level, summary, next).detail(cause).since(entered(record))
 }
@@ -66,26 +58,26 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
         return None;
     }
     let ended = of_node.iter().filter(|record| matches!(record.phase(), Phase::Failed | Phase::Succeeded));
-    let latest = ended.max_by_key(|record| (entered(record), created(record)))?;
+    let latest = ended.max_by_key(|record| (entered(record), record.created()))?;
     let name = &latest.spec.node_name;
     let boot_before = latest.status.as_ref()?.node.as_ref().map(|node| node.boot_id_before.as_str());
     let has_rebooted = input.facts.nodes.good().any(|node| {
         node.metadata.name == *name && !node.boot_id.is_empty() && boot_before.is_some_and(|boot| boot != node.boot_id)
     });
     let still_waits = of_node.iter().any(|record| record.phase() == Phase::Pending);
-    let is_old = input.is_older(entered(latest).or_else(|| created(latest)), DAY) && !still_waits;
+    let is_old = input.is_older(entered(latest).or_else(|| latest.created()), DAY) && !still_waits;
     (latest.phase() == Phase::Failed && !has_rebooted && !is_old).then(|| {
         of_run(ProblemKind::RunFailed, Level::Attention, format!("FAILED {name}: the node was not maintained"), latest)
     })
 }
 
 /// When the node first needed this reboot. Each failed attempt is followed by a new request for the same boot.
-fn requested_at(request: &Maintenance, records: &[Maintenance]) -> Option<Timestamp> {
+fn first_requested_at(request: &Maintenance, records: &[Maintenance]) -> Option<Timestamp> {
     let spec = &request.spec;
     let is_same = |other: &&Maintenance| {
         spec.boot_id.is_some() && other.spec.boot_id == spec.boot_id && other.spec.node_name == spec.node_name
     };
-    records.iter().filter(is_same).chain([request]).filter_map(created).min()
+    records.iter().filter(is_same).chain([request]).filter_map(Maintenance::created).min()
 }
 
 /// Whether this is an unattended request whose node has needed its reboot for more than `days`. 0 means never.
@@ -93,7 +85,8 @@ fn is_overdue(request: &Maintenance, records: &[Maintenance], days: u32, now: Ti
     days > 0
         && request.phase() == Phase::Pending
         && request.spec.trigger == Trigger::Unattended
-        && requested_at(request, records).is_some_and(|at| now.duration_since(at).as_secs() > i64::from(days) * DAY)
+        && first_requested_at(request, records)
+            .is_some_and(|at| now.duration_since(at).as_secs() > i64::from(days) * DAY)
 }
 
 fn blockers(record: &Maintenance) -> impl Iterator<Item = &FindingRecord> {
@@ -108,7 +101,7 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
     let days = input.settings.monitor.overdue_days;
     let mut late: Vec<&Maintenance> =
         input.records.iter().filter(|record| is_overdue(record, input.records, days, input.now)).collect();
-    late.sort_by_cached_key(|record| requested_at(record, input.records));
+    late.sort_by_cached_key(|record| first_requested_at(record, input.records));
     let is_on_hold = |record: &&&Maintenance| blockers(record).any(|one| one.reason == Reason::NodeOnHold.as_str());
     let (oldest, level) = match late.iter().find(|record| !is_on_hold(record)) {
         Some(record) => (record, Level::Broken),
@@ -117,7 +110,9 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
     let summary = format!("OVERDUE {}: no reboot for more than {}", nodes_of(&late), count(days, "day"));
     let plan = format!("maint plan {}", quoted(&oldest.spec.node_name));
     let next = NextStep::required("To see what it waits for", plan);
-    Some(Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(requested_at(oldest, input.records)))
+    Some(
+        Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(first_requested_at(oldest, input.records)),
+    )
 }
 
 /// Requests that a gate blocks until the user acts, grouped by reason.

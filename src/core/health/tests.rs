@@ -305,3 +305,17 @@ fn what_cannot_be_read_is_never_healthy() {
         ("worse comes first", |c| { c.halt("yes"); c.lease = None; }, "broken no-leader: kubectl -n maint get pods; unknown unreadable: maint explain ObservationFailed"),
     ]);
 }
+
+#[test]
+fn triggers_that_lead_to_no_reboot_warn() {
+    let summaries = |annotations: Value| {
+        let mut cluster = Cluster::healthy();
+        cluster.settings.requests.labels = vec!["reboot".to_owned()];
+        cluster.nodes[1]["metadata"]["labels"]["reboot"] = json!("1");
+        cluster.nodes[1]["metadata"]["annotations"] = annotations;
+        cluster.assess().problems.into_iter().map(|problem| problem.summary).collect::<Vec<_>>()
+    };
+    assert_eq!(summaries(json!({})), ["NO ACTION can reboot worker2"]);
+    let earlier = json!({"maint.dev/triggers": r#"{"label reboot=1":"earlier"}"#});
+    assert_eq!(summaries(earlier), ["STILL SET after a reboot: worker2"]);
+}

@@ -96,7 +96,7 @@ pub fn new_maintenance(
     (by, why): (&str, &str),
     now: Timestamp,
 ) -> Option<Maintenance> {
-    if query::active(records).next().is_some() {
+    if query::active(records).next().is_some() || records.iter().any(still_has_sentinel) {
         return None;
     }
     let boot = node.boot_id.as_str();
@@ -116,6 +116,14 @@ pub fn new_maintenance(
         ..MaintenanceSpec::default()
     };
     Some(Maintenance::new(&name, spec))
+}
+
+/// Whether a finished run is still removing its sentinel. kured's queries are then caused by maint, and a new run would
+/// rely on a file that is about to disappear.
+fn still_has_sentinel(record: &Maintenance) -> bool {
+    let sentinel = record.status.as_ref().and_then(|status| status.kured.as_ref()?.sentinel.as_ref());
+    let is_cleaning = record.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
+    is_cleaning && sentinel.is_some_and(|sentinel| sentinel.removed_at.is_empty())
 }
 
 /// When the backoff after the attempts to end the node's current boot ends. A run that was not meant to reboot the node

@@ -49,7 +49,7 @@ impl Runs {
 
     /// Records a Maintenance that was read or written. Returns the seconds in each phase if it has just finished.
     pub fn observe(&mut self, record: &Maintenance) -> Vec<(Phase, i64)> {
-        let is_counted = record.phase().is_terminal() && !self.unfinished.contains_key(name_of(record));
+        let is_counted = record.phase().is_terminal() && !self.unfinished.contains_key(record.name());
         if is_counted { Vec::new() } else { self.add(record) }
     }
 
@@ -62,7 +62,7 @@ impl Runs {
         let (phase, node, empty) = (record.phase(), &record.spec.node_name, MaintenanceStatus::default());
         let status = record.status.as_ref().unwrap_or(&empty);
         let entered = status.step_started_at.as_ref().and_then(Time::instant);
-        let before = self.unfinished.remove(name_of(record));
+        let before = self.unfinished.remove(record.name());
         if let Some(created) = &record.metadata.creation_timestamp {
             // A failed attempt is followed by a new request for the same boot, which continues the wait.
             let is_new = |(boot, _): &(Option<String>, _)| boot.is_none() || *boot != record.spec.boot_id;
@@ -89,7 +89,7 @@ impl Runs {
         let findings = status.findings.iter().filter_map(finding).collect();
         let is_unattended = record.spec.trigger == Trigger::Unattended;
         let run = Unfinished { node: node.clone(), phase, is_unattended, entered, decision, findings };
-        self.unfinished.insert(name_of(record).to_owned(), run);
+        self.unfinished.insert(record.name().to_owned(), run);
         Vec::new()
     }
 
@@ -162,10 +162,6 @@ impl Runs {
             ),
         ]
     }
-}
-
-fn name_of(record: &Maintenance) -> &str {
-    record.metadata.name.as_deref().unwrap_or_default()
 }
 
 fn decision_of(phase: Phase, status: &MaintenanceStatus) -> Decision {

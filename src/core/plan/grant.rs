@@ -12,7 +12,7 @@ use crate::api::record::{Intent, KuredRecord, WithdrawnGrant};
 use crate::api::{Action, Document, LastQuery, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
 use crate::kured::{Flags, LockLocation, LockLocations, template_flags};
-use crate::mutant;
+use crate::{mutant, requests};
 
 /// Maximum lifetime of a grant in seconds, unless it is renewed. A `go` outlives its leader by at most this long.
 const GRANT_SECONDS: i64 = 30;
@@ -23,6 +23,11 @@ const SILENCE_PERIODS: i64 = 3;
 impl<'a> Run<'a> {
     pub(super) fn uses_kured(&self) -> bool {
         matches!(self.action(), Ok(Action::Kured))
+    }
+
+    /// Whether the request came from kured's query. Any other run needs a sentinel, unless the node has one.
+    pub(super) fn is_kured_request(&self) -> bool {
+        self.trigger() == Trigger::Unattended && self.input.record.spec.own_cause().is_none()
     }
 
     pub(super) fn kured_mut(&mut self) -> &mut KuredRecord {
@@ -172,8 +177,8 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
     if let Some(boot) = requested_on.filter(|boot| !boot.is_empty() && **boot != node.boot_id) {
         return Some(format!("the node rebooted after the request (boot {boot} then, {} now)", node.boot_id));
     }
-    if !run.uses_kured() || run.trigger() == Trigger::Manual {
-        return None;
+    if !run.uses_kured() || !run.is_kured_request() {
+        return requests::withdrawn(&run.input.record.spec, node, run.input.settings, run.input.now);
     }
     let now = run.input.now;
     let new_leader = run.input.record.status.as_ref().is_none_or(|status| status.term != run.input.term);
@@ -186,8 +191,7 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
     let query = run.last_query()?;
     let place = run.kured_place()?;
     let ready = run.kured_pods()?.iter().any(|pod| pod.is_ready());
-    let limit = SILENCE_SECONDS.max(place.period_seconds.saturating_mul(SILENCE_PERIODS));
-    let silent = now >= after(query.at.max(listening), limit);
+    let silent = now >= after(query.at.max(listening), silence_limit(&place));
     // kured does not query outside its own window, so silence counts only if that window is known to be always open.
     (ready && place.always_open && silent).then(|| {
         let period = crate::text::duration(place.period_seconds);
@@ -195,11 +199,21 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
     })
 }
 
+/// The seconds without a query after which kured no longer wants the reboot.
+fn silence_limit(place: &LockLocation) -> i64 {
+    SILENCE_SECONDS.max(place.period_seconds.saturating_mul(SILENCE_PERIODS))
+}
+
 /// Whether kured already wants the reboot without a sentinel from maint, as far as is known.
 pub(super) fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool {
     let annotated =
         node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS));
-    annotated || run.last_query().is_some_and(|query| query.is_confirmed())
+    // A request of maint's own can wait for days, and it stays when the node's sentinel is removed.
+    let is_stale = |query: &LastQuery| {
+        run.input.record.spec.own_cause().is_some()
+            && run.kured_place().is_none_or(|place| run.input.now >= after(query.at, silence_limit(&place)))
+    };
+    annotated || run.last_query().is_some_and(|query| query.is_confirmed() && !is_stale(&query))
 }
 
 /// A warning about the annotation that kured left on the node, if any.

@@ -6,7 +6,7 @@
 use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use super::{Effect, Preflight, failure, sentinel};
-use crate::api::{Action, Outcome, Phase, Trigger};
+use crate::api::{Action, Outcome, Phase};
 use crate::facts::{Metadata, Node};
 
 pub(super) fn pod_name(run: &Run<'_>) -> String {
@@ -17,7 +17,7 @@ pub(super) fn pod_name(run: &Run<'_>) -> String {
 fn needed(run: &Run<'_>) -> Option<Preflight> {
     match run.action() {
         Ok(Action::Pod) => Some(Preflight::ActionPod),
-        Ok(Action::Kured) if run.trigger() == Trigger::Manual && !is_requested_by_kured(run, None) => {
+        Ok(Action::Kured) if !run.is_kured_request() && !is_requested_by_kured(run, None) => {
             sentinel::host_path(run).ok().map(Preflight::Sentinel)
         }
         _ => None,

@@ -1,5 +1,5 @@
-//! The sentinel file for a manual reboot through kured. One short-lived pod creates it on the node, and another removes
-//! it.
+//! The sentinel file for a reboot that kured did not request. One short-lived pod creates it on the node, and another
+//! removes it.
 //!
 //! The file content identifies the run. The file is created only if none exists, and removed only if it still has that
 //! content, so the node's own reboot request is never touched.
@@ -82,6 +82,7 @@ pub(super) fn start_error(run: &Run<'_>, node: &Node) -> Option<String> {
         LockLocations::NotInstalled => Some("kured is not installed: no DaemonSet runs it".to_owned()),
         // The gates report unreadable data.
         LockLocations::Unreadable(_) => None,
+        // An unattended request waits instead, because kured may still request the reboot.
         LockLocations::Found(_) if run.trigger() == Trigger::Unattended || is_requested_by_kured(run, Some(node)) => {
             None
         }
@@ -89,21 +90,24 @@ pub(super) fn start_error(run: &Run<'_>, node: &Node) -> Option<String> {
     }
 }
 
-/// Pending: why a manual run must wait if only kured's annotation shows a request and maint cannot create a sentinel.
-/// The annotation may be stale, and the node would be drained for nothing.
+/// Pending: why a run must wait if kured has not queried maint and maint cannot create a sentinel. kured's annotation
+/// may be stale, and the node would be drained for nothing.
 pub(super) fn unconfirmed_reason(run: &Run<'_>) -> Option<String> {
-    let relies_on_annotation = run.uses_kured()
-        && run.trigger() == Trigger::Manual
-        && !is_requested_by_kured(run, None)
-        && host_path(run).is_err();
-    relies_on_annotation.then(|| "no query has confirmed kured's annotation on the node yet".to_owned())
+    if !run.uses_kured() || run.is_kured_request() || is_requested_by_kured(run, None) {
+        return None;
+    }
+    let why = host_path(run).err()?;
+    Some(match run.trigger() {
+        Trigger::Manual => "no query has confirmed kured's annotation on the node yet".to_owned(),
+        Trigger::Unattended => why,
+    })
 }
 
 /// Acting, before kured's first query after the cordon: creates the sentinel. Returns true once it exists or is not
 /// needed.
 pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else {
-        if run.trigger() == Trigger::Unattended || is_requested_by_kured(run, None) {
+        if run.is_kured_request() || is_requested_by_kured(run, None) {
             return true;
         }
         let path = match host_path(run) {

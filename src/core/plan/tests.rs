@@ -22,6 +22,7 @@ mod properties;
 mod queue;
 mod recovery;
 mod released;
+mod requests;
 mod simulation;
 mod storage;
 mod table;

@@ -7,7 +7,8 @@ use super::{Input, records};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
-use crate::plan::{QueueKey, annotated_nodes, queue_key};
+use crate::plan::{QueueKey, queue_key};
+use crate::requests::triggers_of;
 
 /// A node that would be maintained.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,29 +80,29 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
 }
 
 fn from_maintenance(record: &Maintenance) -> Candidate {
+    let by = record.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
     Candidate {
         node: record.node_name.clone(),
-        request: Some(format!("{}, {}", record.metadata.name, record.trigger)),
+        request: Some(format!("{}, {}{by}", record.metadata.name, record.trigger)),
         record: Some(record.metadata.name.clone()),
         since: record.created,
         manual: record.trigger == Trigger::Manual,
     }
 }
 
-/// Requests in node annotations that have no Maintenance yet. It will be created shortly and be the newest.
+/// Requests on nodes that have no Maintenance yet. It will be created shortly and be the newest.
 fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
-    let annotated = annotated_nodes(input.facts);
     let known = |name: &str| known.iter().any(|one| one.node == name) || in_flight.iter().any(|run| run.node == name);
     let request = |node: &crate::facts::Node| {
         let name = node.metadata.name.as_str();
-        let by = if annotated.contains(name) {
-            "annotated, no Maintenance yet"
+        let by = if let Some(trigger) = triggers_of(node, input.settings, input.now).first() {
+            format!("{}, no Maintenance yet", trigger.name)
         } else if node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS) {
-            "kured's annotation, no Maintenance yet"
+            "kured's annotation, no Maintenance yet".to_owned()
         } else {
             return None;
         };
-        (!known(name)).then(|| Candidate { request: Some(by.to_owned()), ..without_request(name) })
+        (!known(name)).then(|| Candidate { request: Some(by), ..without_request(name) })
     };
     input.facts.nodes.good().filter_map(request).collect()
 }

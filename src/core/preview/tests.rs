@@ -382,7 +382,7 @@ fn request_without_a_maintenance_is_the_newest() {
     .case();
     let found = candidates(&input(&case, &settings), &[]);
     let requests: Vec<String> = found.nodes.iter().map(|one| one.request.clone().unwrap_or_default()).collect();
-    assert_eq!(requests, ["worker3-005900, unattended", "annotated, no Maintenance yet"]);
+    assert_eq!(requests, ["worker3-005900, unattended", "annotation, no Maintenance yet"]);
 }
 
 #[test]

@@ -176,6 +176,7 @@ fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
     ReportedRun {
         record: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
+        request: record.spec.own_request(),
         phase: phase.into(),
         seconds: started_at(&status).map_or(0, |started| until.duration_since(started).as_secs().max(0)),
         was_held: phase != Phase::Held && crate::notification::earlier_hold(&status).is_some(),

@@ -1,4 +1,4 @@
-//! The monitor's writes that nothing waits for: node conditions and the removal of expired objects.
+//! The monitor's writes that nothing waits for: node conditions, new requests and the removal of expired objects.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use maint_core::facts::Maintenance;
 use maint_core::monitor::ConditionChange;
 
 use super::ReportContext;
+use super::reboot_requests::RequestCreator;
 use crate::execute::WriteError;
 
 /// How long one poll may spend on the writes of each kind. The next poll continues.
@@ -17,6 +18,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 pub(super) struct Housekeeping {
     /// The writes whose last attempt failed.
     failing: std::collections::BTreeSet<&'static str>,
+    /// Creates the requests that are due.
+    pub(super) requests: RequestCreator,
 }
 
 impl Housekeeping {

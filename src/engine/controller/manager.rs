@@ -16,7 +16,6 @@ use super::dns::DnsWatch;
 use super::evictions::Evictions;
 use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
-use super::reboot_requests::{RebootRequests, watch_annotations};
 use super::recorder::{Recorder, Sinks};
 use super::records::Records;
 use super::triggers::RequeueTriggers;
@@ -83,7 +82,7 @@ impl<O, F, R> Controller<O, F, R>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + RebootRequests + 'static,
+    R: Records + 'static,
 {
     /// Runs until the Lease is lost or shutdown is requested. All reconcilers have stopped when it returns.
     pub async fn run(self) -> ControllerEnd {
@@ -93,7 +92,6 @@ where
         let mut running: BTreeMap<String, RunningReconciler> = BTreeMap::new();
         let (changed, mut changes) = mpsc::channel::<WakeTarget>(256);
         let watching = [self.watch_records(changed.clone()), self.watch_locks(changed.clone())];
-        let annotation_poller = self.watch_annotations();
         let (mut include_finished, mut is_first) = (true, true);
         let ended = loop {
             include_finished |= self.dispatcher.delivery.has_room_again();
@@ -140,7 +138,6 @@ where
         for watching in watching.into_iter().flatten() {
             watching.abort();
         }
-        annotation_poller.abort();
         for reconciler in running.into_values() {
             if let Some(watching) = &reconciler.node_watch {
                 watching.abort();
@@ -241,13 +238,6 @@ where
             })
             .await;
         }))
-    }
-
-    fn watch_annotations(&self) -> JoinHandle<Option<()>> {
-        let (ports, settings, clock) = (Arc::clone(&self.ports), Arc::clone(&self.settings), self.env.clock.clone());
-        self.env.tasks.spawn(async move {
-            watch_annotations(&ports.observe, &ports.records, &settings, &clock).await;
-        })
     }
 
     fn watch_node(&self, node: &str, wake: Arc<Notify>, evictions: Evictions) -> Option<JoinHandle<Option<()>>> {

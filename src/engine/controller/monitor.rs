@@ -14,6 +14,8 @@ use maint_core::{metrics, retention};
 use tokio::sync::Notify;
 
 use super::housekeeping::Housekeeping;
+use super::reboot_requests::RebootRequests;
+use super::records::Records;
 use super::report_outboxes::ReportOutboxes;
 use super::watch::{WatchTarget, Watches, watch};
 use super::{Ports, ReportContext, Sinks};
@@ -32,7 +34,7 @@ const VERIFY_WITHIN: Duration = Duration::from_secs(5);
 
 /// Runs post-checks and sweeps.
 pub struct Monitor<O, F, R> {
-    /// Access to the cluster, used only for reading.
+    /// Access to the cluster, for reading and for new requests.
     pub ports: Arc<Ports<O, F, R>>,
     /// Writes reports and verifications, and sends notifications.
     pub context: ReportContext,
@@ -44,7 +46,7 @@ pub struct Monitor<O, F, R> {
     pub sinks: Sinks,
 }
 
-impl<O: Observe, F, R> Monitor<O, F, R> {
+impl<O: Observe, F, R: Records + RebootRequests> Monitor<O, F, R> {
     /// Runs until it is dropped.
     pub async fn run(self) {
         let servers_changed = Notify::new();
@@ -144,6 +146,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
             self.reports(outboxes).await?;
         }
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions).await;
+        housekeeping.requests.update(&self.ports.records, &self.context, &facts, settings).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         housekeeping.delete(&self.context, &retention::expired_runs(&facts, settings, now), &expired).await;

@@ -1,21 +1,25 @@
-//! Creates a pending Maintenance for each node with the annotation `maint.dev/reboot-requested`.
+//! Creates the pending Maintenances that [`maint_core::requests`] finds due, from the facts that the monitor has read.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::record::Maintenance;
 use maint_core::config::Settings;
-use maint_core::plan::{ANNOTATED_SOURCES, AnnotationRequest, annotated_nodes, annotation_requests};
+use maint_core::facts::Facts;
+use maint_core::requests;
 
 use super::records::{KubeRecords, Records};
+use super::{Ports, ReportContext};
 use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
-use crate::runtime::Clock;
 
-/// Minimum and maximum poll interval in seconds. Between them, the interval is one second per node, which limits the
-/// load in large clusters.
+/// Minimum and maximum poll interval in seconds without a monitor. Between them, the interval is one second per node,
+/// which limits the load in large clusters.
 const POLL_SECONDS: (usize, usize) = (60, 600);
+/// How long one poll may spend on annotations, and on new Maintenances. The next poll continues.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// Creates reboot requests. This needs no Lease, because the name prevents duplicates and creating a request starts
 /// nothing.
@@ -33,146 +37,91 @@ impl RebootRequests for KubeRecords {
     }
 }
 
-/// Polls the nodes for the annotation until it is dropped.
-pub(super) async fn watch_annotations<O: Observe, R: Records + RebootRequests>(
-    observe: &O,
-    records: &R,
-    settings: &Settings,
-    clock: &Clock,
+/// Polls for requests until it is dropped. It runs only while the monitor is disabled.
+pub async fn poll_requests<O: Observe, F, R: Records + RebootRequests>(
+    ports: Arc<Ports<O, F, R>>,
+    context: ReportContext,
+    settings: Arc<Settings>,
 ) {
-    let mut warned = BTreeMap::new();
+    let mut creator = RequestCreator::default();
+    let wanted = Wanted { sources: requests::SOURCES.iter().copied().collect(), target: None, all_paths: false };
     loop {
-        let nodes = match poll(observe, records, settings, clock, &mut warned).await {
-            Ok(nodes) => nodes,
-            Err(error) => {
-                tracing::warn!(%error, "failed to create a Maintenance for an annotated node");
-                0
-            }
-        };
-        let seconds = u64::try_from(nodes.clamp(POLL_SECONDS.0, POLL_SECONDS.1)).unwrap_or(600);
-        clock.sleep(Duration::from_secs(seconds)).await;
+        let facts = ports.observe.observe(&wanted).await;
+        creator.update(&ports.records, &context, &facts, &settings).await;
+        let seconds = facts.nodes.good().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
+        drop(facts);
+        context.clock.sleep(Duration::from_secs(u64::try_from(seconds).unwrap_or(600))).await;
     }
 }
 
-/// Polls once and returns the number of nodes.
-async fn poll<O: Observe, R: Records + RebootRequests>(
-    observe: &O,
-    records: &R,
+/// Creates requests, and warns only once about a problem that repeats.
+#[derive(Default)]
+pub(super) struct RequestCreator {
+    last_problem: Option<String>,
+}
+
+impl RequestCreator {
+    /// Handles one poll. `facts` cover [`requests::SOURCES`]. The next poll retries what fails.
+    pub(super) async fn update<R: Records + RebootRequests>(
+        &mut self,
+        records: &R,
+        context: &ReportContext,
+        facts: &Facts,
+        settings: &Settings,
+    ) {
+        let (unmarked, mark_error) = write_marks(context, facts, settings).await;
+        let problem = create(records, context, facts, settings, &unmarked).await.err().or(mark_error);
+        if let Some(why) = problem.as_ref().filter(|_| problem != self.last_problem) {
+            tracing::warn!(why, "cannot request a reboot for a node's trigger");
+        }
+        self.last_problem = problem;
+    }
+}
+
+/// Records the boot of each new condition and label. Returns the nodes that are left, and the last error.
+async fn write_marks(
+    context: &ReportContext,
+    facts: &Facts,
     settings: &Settings,
-    clock: &Clock,
-    warned: &mut BTreeMap<String, String>,
-) -> Result<usize, WriteError> {
-    let wanted = Wanted { sources: ANNOTATED_SOURCES.iter().copied().collect(), target: None, all_paths: false };
-    let facts = observe.observe(&wanted).await;
-    let nodes = facts.nodes.good().count();
-    if annotated_nodes(&facts).is_empty() {
-        warned.clear();
-        return Ok(nodes);
-    }
-    let all = records.list(true).await?;
-    for found in annotation_requests(&facts, &all, settings, clock.now()) {
-        match found {
-            AnnotationRequest::Create(record) => {
-                let (name, node) = (record.metadata.name.clone().unwrap_or_default(), &record.spec.node_name);
-                if records.create_request(&record).await? {
-                    tracing::info!(node, record = name, "reboot requested by node annotation");
-                }
-            }
-            // Warn once, not on every poll.
-            AnnotationRequest::NoAction { node, why } => {
-                if warned.get(&node) != Some(&why) {
-                    tracing::warn!(node, why, "no action is available to reboot the annotated node");
-                    warned.insert(node, why);
-                }
+) -> (BTreeSet<String>, Option<String>) {
+    let until = context.clock.instant() + TIME_LIMIT;
+    let (mut unmarked, mut last_error) = (BTreeSet::new(), None);
+    for marks in requests::marks_to_write(facts, settings) {
+        if context.clock.instant() < until {
+            match context.reports.mark_triggers(&context.guard, &marks).await {
+                Ok(()) => continue,
+                Err(WriteError::Conflict(_) | WriteError::NotFound(_)) => {}
+                Err(error) => last_error = Some(error.to_string()),
             }
         }
+        unmarked.insert(marks.node);
     }
-    Ok(nodes)
+    (unmarked, last_error)
 }
 
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use maint_core::facts::{Facts, Node, Observation, Source};
-    use serde_json::json;
-
-    use super::*;
-
-    /// A fake cluster with one node that may be annotated. It records the created Maintenances.
-    #[derive(Default)]
-    struct World {
-        annotated: Mutex<bool>,
-        records: Mutex<Vec<Maintenance>>,
-        observed: Mutex<u32>,
-        conflicts: Mutex<u32>,
-    }
-
-    impl Observe for World {
-        async fn observe(&self, wanted: &Wanted) -> Facts {
-            *self.observed.lock().expect("lock") += 1;
-            assert_eq!(wanted.sources, ANNOTATED_SOURCES.iter().copied().collect());
-            let mut node = json!({"metadata": {"name": "worker2", "annotations": {}}, "spec": {},
-                "status": {"nodeInfo": {"bootID": "0f3c9a1b-7"}}});
-            if *self.annotated.lock().expect("lock") {
-                node["metadata"]["annotations"] = json!({"maint.dev/reboot-requested": "new kernel"});
-            }
-            let at = "2026-03-01T02:00:00Z".parse().expect("a time");
-            Facts {
-                nodes: Observation::Known { value: vec![Node::item(&node)], at },
-                daemon_sets: Observation::Known { value: vec![], at },
-                ..Facts::default()
+async fn create<R: Records + RebootRequests>(
+    records: &R,
+    context: &ReportContext,
+    facts: &Facts,
+    settings: &Settings,
+    unmarked: &BTreeSet<String>,
+) -> Result<(), String> {
+    let clock = &context.clock;
+    let mut due = requests::due(facts, settings, clock.now());
+    // Without its mark, a trigger would count again after the reboot.
+    due.retain(|one| !unmarked.contains(&one.node.metadata.name));
+    let action = requests::trigger_action(facts, settings);
+    let needs_action = due.iter().any(requests::Due::is_trigger);
+    due.retain(|one| action.is_ok() || !one.is_trigger());
+    if !due.is_empty() {
+        let all = records.list(true).await.map_err(|error| error.to_string())?;
+        let until = clock.instant() + TIME_LIMIT;
+        for record in requests::maintenances(&due, &all, action.as_ref().ok().copied(), clock.now()) {
+            if clock.instant() < until && records.create_request(&record).await.map_err(|error| error.to_string())? {
+                let (node, by) = (&record.spec.node_name, &record.spec.requested_by);
+                tracing::info!(node, record = record.name(), by, "created a reboot request");
             }
         }
     }
-
-    impl Records for World {
-        async fn get(&self, _: &str) -> Result<Option<Maintenance>, WriteError> {
-            Ok(None)
-        }
-
-        async fn list(&self, _: bool) -> Result<Vec<Maintenance>, WriteError> {
-            // Simulate a list that misses a Maintenance which another replica just created.
-            Ok(vec![])
-        }
-    }
-
-    impl RebootRequests for World {
-        async fn create_request(&self, record: &Maintenance) -> Result<bool, WriteError> {
-            let mut records = self.records.lock().expect("lock");
-            if records.iter().any(|known| known.metadata.name == record.metadata.name) {
-                *self.conflicts.lock().expect("lock") += 1;
-                return Ok(false);
-            }
-            records.push(record.clone());
-            Ok(true)
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn creates_one_maintenance_per_annotated_node() {
-        let (env, _owner) = crate::testing::env();
-        for (pod, wanted) in [(true, vec!["worker2-0f3c9a1b-1"]), (false, vec![])] {
-            let world = World::default();
-            let mut settings = Settings::default();
-            settings.action.pod.enabled = pod;
-            let run = async {
-                // No request is created before the node is annotated.
-                env.clock.sleep(Duration::from_secs(90)).await;
-                assert_eq!(*world.observed.lock().expect("lock"), 2);
-                *world.annotated.lock().expect("lock") = true;
-                env.clock.sleep(Duration::from_secs(180)).await;
-            };
-            tokio::select! {
-                biased;
-                () = watch_annotations(&world, &world, &settings, &env.clock) => {}
-                () = run => {}
-            }
-            let records = world.records.lock().expect("lock");
-            let names: Vec<&str> = records.iter().filter_map(|record| record.metadata.name.as_deref()).collect();
-            assert_eq!(names, wanted);
-            assert_eq!(*world.conflicts.lock().expect("lock"), if pod { 2 } else { 0 });
-            assert!(records.iter().all(|record| record.spec.action.as_str() == "pod"));
-        }
-    }
+    if needs_action { action.map(drop) } else { Ok(()) }
 }

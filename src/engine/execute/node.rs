@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use maint_core::api::{Time, names};
 use maint_core::monitor::{CONDITION_REASON, ConditionChange};
 use maint_core::plan::{Effect, NodeCleanup};
+use maint_core::requests::TriggerMarks;
 use serde_json::{Value, json};
 
 /// Returns the merge patch for an effect, or `None` if the effect does not change a node.
@@ -46,6 +47,12 @@ fn release_patch(resource_version: &str, cleanup: &NodeCleanup) -> Value {
 pub(super) fn verified_patch(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
     let proven = json!({"bootID": boot_id, "at": Time::from(at)}).to_string();
     json!({"metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}}})
+}
+
+/// Builds the merge patch that records the boots of a node's triggers.
+pub(super) fn triggers_patch(marks: &TriggerMarks) -> Value {
+    let annotations = json!({names::ANNOTATION_TRIGGERS: marks.value});
+    json!({"metadata": {"resourceVersion": marks.resource_version, "annotations": annotations}})
 }
 
 /// Builds the strategic merge patch that changes a node's conditions and leaves the kubelet's alone.

@@ -7,6 +7,7 @@ use http::Method;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
 use maint_core::facts::Metadata;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
+use maint_core::requests::TriggerMarks;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -60,6 +61,13 @@ pub trait Reports: Send + Sync {
         &'a self,
         guard: &'a LeaseGuard,
         verification: &'a VerifiedBoot,
+    ) -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Records the boots of a node's triggers, guarded by its resourceVersion.
+    fn mark_triggers<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        marks: &'a TriggerMarks,
     ) -> BoxFuture<'a, Result<(), WriteError>>;
 
     /// Changes a node's conditions, guarded by its resourceVersion.
@@ -203,6 +211,17 @@ impl<C: Calls> Reports for KubeReports<C> {
             let path = format!("/api/v1/nodes/{}?fieldManager=maint", verification.node);
             let body = node::verified_patch(&verification.resource_version, &verification.boot_id, verification.at);
             self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
+        })
+    }
+
+    fn mark_triggers<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        marks: &'a TriggerMarks,
+    ) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let path = format!("/api/v1/nodes/{}?fieldManager=maint", marks.node);
+            self.call(guard, Method::PATCH, &path, BodyFormat::Merge, node::triggers_patch(marks)).await.map(drop)
         })
     }
 

@@ -281,6 +281,8 @@ where
         if settings.monitor.is_enabled() || settings.retention.days > 0 {
             let (watches, sinks) = (self.watches.clone(), aside.clone());
             tasks.push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, sinks }.run()));
+        } else {
+            tasks.push(self.env.tasks.spawn(crate::controller::poll_requests(ports, context, settings)));
         }
         tasks
     }

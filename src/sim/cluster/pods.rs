@@ -131,7 +131,8 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
             "state": {"running": {"startedAt": object::seconds(now)}}}]),
     );
     let mut writes = vec![Write::Put(key.clone(), new)];
-    if key.namespace == ACTION_NAMESPACE && object::annotation(pod, ACTION_ANNOTATION) == Some("true") {
+    let acts = object::annotation(pod, ACTION_ANNOTATION) == Some("true") || is_sentinel_pod(pod);
+    if key.namespace == ACTION_NAMESPACE && acts {
         writes.push(Write::Later(state.settings.action, ClusterEvent::Act(key.clone(), uid.to_owned())));
     }
     writes
@@ -170,7 +171,7 @@ pub fn remove_finalizers(store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write
 }
 
 /// Runs an action pod, which reboots its node if the boot ID matches. A different boot ID means that the reboot already
-/// happened.
+/// happened. A sentinel pod creates or removes its file instead.
 pub fn run_action(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
@@ -178,7 +179,17 @@ pub fn run_action(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) 
         return Vec::new();
     }
     let found = store.object(&ObjectKey::node(node)).map_or("", |node| object::text(node, "/status/nodeInfo/bootID"));
-    if expected_boot_id(pod) != Some(found) || state.settings.reboot_does_nothing {
+    if is_sentinel_pod(pod) {
+        let mark = variable(pod, "MARK").unwrap_or_default();
+        match expected_boot_id(pod).unwrap_or_default() {
+            "" => state.sentinels.retain(|name, content| name != node || content != mark),
+            boot if boot == found => {
+                state.sentinels.entry(node.to_owned()).or_insert_with(|| mark.to_owned());
+            }
+            _ => {}
+        }
+    }
+    if is_sentinel_pod(pod) || expected_boot_id(pod) != Some(found) || state.settings.reboot_does_nothing {
         let mut new = pod.clone();
         object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
         return vec![Write::Put(key.clone(), new)];
@@ -192,13 +203,20 @@ pub fn run_action(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) 
 
 /// The boot ID that an action pod expects, from its environment or the `maint.dev/expected-boot-id` annotation.
 fn expected_boot_id(pod: &Value) -> Option<&str> {
+    variable(pod, ACTION_BOOT_ID).or_else(|| object::annotation(pod, "maint.dev/expected-boot-id"))
+}
+
+fn variable<'a>(pod: &'a Value, name: &str) -> Option<&'a str> {
     let containers = pod.at("/spec/containers").and_then(Value::as_array);
-    let in_environment = containers
+    containers
         .into_iter()
         .flatten()
         .filter_map(|container| container.get("env")?.as_array())
         .flatten()
-        .find(|entry| object::text(entry, "/name") == ACTION_BOOT_ID)
-        .and_then(|entry| entry.get("value")?.as_str());
-    in_environment.or_else(|| object::annotation(pod, "maint.dev/expected-boot-id"))
+        .find(|entry| object::text(entry, "/name") == name)
+        .and_then(|entry| entry.get("value")?.as_str())
+}
+
+fn is_sentinel_pod(pod: &Value) -> bool {
+    pod["metadata"]["labels"]["maint.dev/action"] == "sentinel"
 }

@@ -98,6 +98,9 @@ pub struct ReportedRun {
     pub record: String,
     /// Name of the node.
     pub node: String,
+    /// Who or what requested the reboot and why. Not set for kured's requests and manual runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
     /// The phase of the run when the report was created.
     pub phase: Lenient<Phase>,
     /// Why the run ended or is waiting.
@@ -122,6 +125,9 @@ pub struct SkippedNode {
     pub record: String,
     /// Name of the node.
     pub node: String,
+    /// Who or what requested the reboot and why. Not set for kured's requests and manual runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
     /// When the maintenance was requested, RFC 3339 UTC.
     pub asked_at: Time,
     /// Gate of the finding that kept the run from starting. Empty if the node was not evaluated or waited for its turn.

@@ -1,7 +1,5 @@
 //! The requests that a window did not serve, and the cause for each.
 
-use jiff::Timestamp;
-
 use super::WindowInput;
 use crate::api::record::{Maintenance, SkippedNode, WaitRecord};
 use crate::api::{GateId, Phase, Reason, Time, Trigger};
@@ -22,15 +20,11 @@ pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
         .iter()
         .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
         // A request created after the window closed does not belong to it.
-        .filter(|record| requested_at(record).is_none_or(|at| at < ends))
+        .filter(|record| record.created().is_none_or(|at| at < ends))
         .map(|record| skip(record, cause(input, record, stopped.as_deref())))
         .collect();
     found.sort_by_cached_key(|one| (one.reported.asked_at.clone(), one.reported.record.clone()));
     found
-}
-
-fn requested_at(record: &Maintenance) -> Option<Timestamp> {
-    record.metadata.creation_timestamp.as_ref().map(|time| time.0)
 }
 
 /// Names the run that stopped this occurrence by failing or being held, if any.
@@ -76,9 +70,10 @@ fn cause(input: &WindowInput<'_>, record: &Maintenance, stopped: Option<&str>) -
 fn skip(record: &Maintenance, cause: WaitRecord) -> Skipped {
     let object = if cause.object.is_empty() { cause.message.clone() } else { cause.object };
     let reported = SkippedNode {
-        record: record.metadata.name.clone().unwrap_or_default(),
+        record: record.name().to_owned(),
         node: record.spec.node_name.clone(),
-        asked_at: requested_at(record).map(Time::from).unwrap_or_default(),
+        request: record.spec.own_request(),
+        asked_at: record.created().map(Time::from).unwrap_or_default(),
         blocked_since: record.status.as_ref().and_then(|status| status.blocked_since.clone()).unwrap_or_default(),
         would_have_started: cause.reason == Reason::ObserveMode.as_str(),
         needs_action: cause.needs_action,

@@ -141,6 +141,7 @@ fn run_line(WindowRun { reported: run, record }: &WindowRun<'_>) -> String {
         parts.extend(kernel_change(&status));
         parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
     }
+    parts.extend(record.spec.own_cause().map(|_| format!("requested by {}", record.spec.requested_by)));
     parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
     parts.join(", ")
 }

@@ -101,6 +101,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
     /// Whether a node's sentinel exists.
     pub fn is_required(&self, node: &str) -> bool {
         self.host(node, |host| host.required)
+            || self.world.lock().unwrap_or_else(PoisonError::into_inner).has_sentinel(node)
     }
 
     /// Sets whether a node's reboot command fails.
@@ -171,6 +172,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         loop {
             self.wait_for_power(node, false).await;
             self.require(node, false);
+            self.world.lock().unwrap_or_else(PoisonError::into_inner).remove_sentinel(node);
             self.wait_for_power(node, true).await;
         }
     }
@@ -249,7 +251,8 @@ impl<Q: QueryEndpoint> Kureds<Q> {
 
     async fn update_metric(&self, node: &str) {
         loop {
-            self.host(node, |host| host.metric = Some(host.required));
+            let required = self.is_required(node);
+            self.host(node, |host| host.metric = Some(required));
             sleep(METRIC_INTERVAL).await;
         }
     }

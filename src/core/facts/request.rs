@@ -1,0 +1,40 @@
+//! The fields of a Maintenance that say what was requested.
+
+use super::{Fields, Malformed};
+use crate::api::record::describe_request;
+use crate::api::{RequestCause, Trigger};
+
+/// The request behind a Maintenance.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Request {
+    /// `spec.cause`. `None` for a manual run and for kured's request.
+    pub cause: Option<RequestCause>,
+    /// With a cause: `spec.requestedBy` and `spec.reason`.
+    pub description: Option<String>,
+    /// `spec.bootID`; empty if it is not set.
+    pub boot_id: String,
+    /// Whether `spec.cancel` is set.
+    pub is_cancelled: bool,
+    /// Whether the run has left Pending for Cordoning, which sets `status.node`.
+    pub has_started: bool,
+}
+
+impl Request {
+    pub(super) fn of(spec: &Fields<'_>, status: Option<&Fields<'_>>) -> Result<Self, Malformed> {
+        let text = |key: &str| spec.optional_str(key).map(Option::unwrap_or_default);
+        let (mut cause, mut description) = (None, None);
+        // A snapshot keeps what is read, and does not need the users and reasons of manual runs.
+        if text("trigger")? != Trigger::Manual.as_str() {
+            let by = text("requestedBy")?;
+            cause = RequestCause::of(spec.optional_str("cause")?, by);
+            description = cause.map(|_| text("reason").map(|reason| describe_request(by, reason))).transpose()?;
+        }
+        Ok(Self {
+            cause,
+            description,
+            boot_id: text("bootID")?.to_owned(),
+            is_cancelled: spec.optional_object("cancel")?.is_some(),
+            has_started: status.map_or(Ok(None), |status| status.optional_object("node"))?.is_some(),
+        })
+    }
+}

@@ -1,0 +1,35 @@
+//! Triggers that do not lead to a reboot: those that no action can serve, and those that outlived one.
+
+use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use crate::api::NextStep;
+use crate::requests::{due, spent_triggers, trigger_action};
+use crate::text::{list, quoted};
+
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    [without_action(input), spent(input)].into_iter().flatten().collect()
+}
+
+fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
+    // Unreadable DaemonSets are a problem of their own.
+    input.facts.daemon_sets.known()?;
+    let why = trigger_action(input.facts, input.settings).err()?;
+    let due = due(input.facts, input.settings, input.now);
+    let names: Vec<&str> =
+        due.iter().filter(|one| one.is_trigger()).map(|one| one.node.metadata.name.as_str()).collect();
+    let next = NextStep::required("Enable an action; see", format!("maint plan {}", quoted(names.first()?)));
+    let summary = format!("NO ACTION can reboot {}", list(&names, MAX_NAMES));
+    Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(why))
+}
+
+fn spent(input: &HealthInput<'_>) -> Option<Problem> {
+    // A reporter needs a moment after the boot, and the run lasts longer than that.
+    let settled = input.facts.nodes.good().filter(|node| node.owner().is_none());
+    let found: Vec<(&str, String)> = settled
+        .filter_map(|node| Some((node.metadata.name.as_str(), spent_triggers(node, input.settings).pop()?.name)))
+        .collect();
+    let (node, trigger) = found.first()?;
+    let summary = format!("STILL SET after a reboot: {}", list(found.iter().map(|(node, _)| node), MAX_NAMES));
+    let next = NextStep::optional("Clear it; to see the node", format!("kubectl describe node {}", quoted(node)));
+    let detail = format!("{trigger} on {node} requests no other reboot until it is cleared and set again");
+    Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(detail))
+}

@@ -1,0 +1,85 @@
+//! Tests of unattended requests that do not come from kured.
+
+use serde_json::json;
+
+use super::simulation::Simulation;
+use super::table::*;
+use super::world::{Scene, TARGET};
+use crate::api::record::MaintenanceSpec;
+use crate::api::{Phase, Phase::Pending, names};
+
+fn requested(cause: &str, by: &str) -> MaintenanceSpec {
+    let boot_id = Some("boot-worker2".to_owned());
+    MaintenanceSpec { cause: Some(cause.into()), requested_by: by.to_owned(), boot_id, ..by_kured() }
+}
+
+fn tonight() -> MaintenanceSpec {
+    requested("user", "anna")
+}
+
+fn by_label() -> MaintenanceSpec {
+    requested("label", "label reboot=true")
+}
+
+/// As release 0.1.0 stored it.
+fn by_annotation() -> MaintenanceSpec {
+    MaintenanceSpec { requested_by: "annotation".to_owned(), ..reboot() }
+}
+
+fn labeled(scene: &mut Scene) {
+    quiet_kured(scene);
+    scene.settings.requests.labels = vec!["reboot".to_owned()];
+    scene.find(TARGET).expect("the node")["metadata"]["labels"]["reboot"] = json!("true");
+}
+
+fn labeled_and_blocked(scene: &mut Scene) {
+    labeled(scene);
+    scene.set_ready("worker3", false);
+}
+
+fn unlabel(sim: &mut Simulation) {
+    sim.scene.find(TARGET).expect("the node")["metadata"]["labels"]["reboot"] = json!("false");
+}
+
+/// kured queried a day ago, and the node's sentinel has been removed since.
+fn queried_long_ago(scene: &mut Scene) {
+    quiet_kured(scene);
+    let query = json!({"at": "2026-11-29T01:00:00Z", "answer": "no", "source": "kured"}).to_string();
+    scene.record.as_mut().expect("a record").metadata.annotations =
+        Some([(names::ANNOTATION_ASKED.to_owned(), query)].into());
+}
+
+const WITH_SENTINEL: &str =
+    "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer";
+const FINISHED: &str = "started:info finished:info";
+const WITHDRAWN: &str = "Cancelled WishWithdrawn";
+
+#[rustfmt::skip]
+const ROWS: &[Row] = &[
+    Row { name: "the node has no sentinel", spec: tonight, setup: quiet_kured, events: &[], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: "requested by anna: kernel" },
+    Row { name: "kured's silence withdraws nothing, and an old query is no sentinel", spec: tonight, setup: queried_long_ago, events: &[], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "kured requests the same reboot", spec: tonight, setup: |scene| scene.install(|_| {}), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "maint cannot create a sentinel: nothing is drained", spec: tonight, setup: |scene| scene.install(|kured| kured.needs_reboot = false), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "set [kured.sentinel] enabled = true" },
+    Row { name: "a label", spec: by_label, setup: labeled, events: &[], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: "requested by label reboot=true" },
+    Row { name: "the label is withdrawn", spec: by_label, setup: labeled_and_blocked, events: &[(Pending, 2, unlabel)], end: WITHDRAWN, effects: "", node: "schedulable", messages: "backed-out:info", text: "its trigger no longer applies (label reboot=true)" },
+    Row { name: "the label is withdrawn after the start", spec: by_label, setup: labeled, events: &[(Phase::Draining, 0, unlabel)], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "rebooted otherwise", spec: by_label, setup: labeled_and_blocked, events: &[(Pending, 2, |sim| sim.scene.boot())], end: WITHDRAWN, effects: "", node: "schedulable", messages: "backed-out:info", text: "the node rebooted after the request" },
+    Row { name: "the annotation was removed", spec: by_annotation, setup: |_| {}, events: &[], end: WITHDRAWN, effects: "", node: "schedulable", messages: "backed-out:info", text: "its trigger no longer applies (annotation)" },
+];
+
+#[test]
+fn own_requests_run_and_end_with_their_cause() {
+    check(ROWS);
+}
+
+#[test]
+fn a_request_outlasts_kureds_silence() {
+    let mut sim = Simulation::new(tonight());
+    queried_long_ago(&mut sim.scene);
+    sim.scene.set_ready("worker3", false);
+    for _ in 0..12 {
+        minutes(&mut sim);
+        sim.advance();
+    }
+    assert_eq!(sim.phase(), Pending);
+}

@@ -1,0 +1,166 @@
+//! Unattended reboot requests that do not come from kured: node triggers and `maint reboot --tonight`.
+//!
+//! A request is for one boot. While its cause lasts, a node without an active Maintenance gets a new one, so a run that
+//! backs out is tried again in the next window. A node with an active Maintenance gets none, whoever requested that one.
+
+#[cfg(test)]
+mod tests;
+mod triggers;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
+use crate::config::Settings;
+use crate::facts::{self, Facts, Item, Node};
+use crate::kured::{LockLocations, find_locks, is_gated, kured_container, request, sentinel_of};
+
+pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};
+
+/// The sources that [`due`] and [`marks_to_write`] read.
+pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances];
+
+/// A node that needs a reboot and has no active Maintenance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Due<'a> {
+    /// The node.
+    pub node: &'a Node,
+    need: Need<'a>,
+}
+
+impl Due<'_> {
+    /// Whether a trigger is the cause, so that the request needs a [`trigger_action`].
+    pub const fn is_trigger(&self) -> bool {
+        matches!(self.need, Need::Trigger(_))
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Need<'a> {
+    /// A user's request has ended without a reboot. Holds the name of its Maintenance.
+    Unserved(&'a str),
+    Trigger(NodeTrigger),
+}
+
+/// The nodes that need a new request. There are none while a Maintenance is unreadable, because it may be active.
+pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due<'a>> {
+    if facts.maintenances.known().is_none_or(|runs| runs.iter().any(|run| matches!(run, Item::Malformed(_)))) {
+        return Vec::new();
+    }
+    let mut by_node: BTreeMap<&str, Vec<&facts::Maintenance>> = BTreeMap::new();
+    for run in facts.maintenances.good() {
+        by_node.entry(&run.node_name).or_default().push(run);
+    }
+    let of_node = |node: &'a Node| {
+        let runs = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
+        if runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending) {
+            return None;
+        }
+        let trigger = || triggers_of(node, settings, now).into_iter().next().map(Need::Trigger);
+        Some(Due { node, need: unserved(node, runs).map(Need::Unserved).or_else(trigger)? })
+    };
+    facts.nodes.good().filter_map(of_node).collect()
+}
+
+/// The user's latest request for the current boot, if it still stands. A cancel or an acceptance of it or of a later
+/// reboot ends it. So does a failure before the start, which would only repeat.
+fn unserved<'a>(node: &Node, runs: &[&'a facts::Maintenance]) -> Option<&'a str> {
+    let of_user = runs.iter().filter(|run| run.request.cause == Some(RequestCause::User));
+    let latest: &'a facts::Maintenance =
+        of_user.filter(|run| run.request.boot_id == node.boot_id).max_by_key(|run| run.created).copied()?;
+    let is_closed = runs
+        .iter()
+        .filter(|run| run.created >= latest.created && run.scope == latest.scope)
+        .any(|run| run.request.is_cancelled || run.phase == Phase::Succeeded);
+    let may_repeat = latest.request.has_started || latest.outcome == Outcome::Superseded.as_str();
+    (may_repeat && !is_closed && latest.metadata.deletion_timestamp.is_none()).then_some(latest.metadata.name.as_str())
+}
+
+/// The Maintenances to create. `records` are all Maintenances, including finished ones. A node is left out while it
+/// waits for the backoff after its last attempt, and a trigger without an `action`.
+pub fn maintenances(
+    due: &[Due<'_>],
+    records: &[Maintenance],
+    action: Option<Action>,
+    now: Timestamp,
+) -> Vec<Maintenance> {
+    let names: BTreeSet<&str> = due.iter().map(|one| one.node.metadata.name.as_str()).collect();
+    let mut by_node: BTreeMap<&str, Vec<Maintenance>> = BTreeMap::new();
+    for record in records.iter().filter(|record| names.contains(record.spec.node_name.as_str())) {
+        by_node.entry(&record.spec.node_name).or_default().push(record.clone());
+    }
+    let build = |Due { node, need }: &Due<'_>| {
+        let records = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
+        let new = |action, by: &str, why: &str| request::new_maintenance(node, records, action, (by, why), now);
+        match need {
+            Need::Trigger(trigger) => {
+                let mut record = new(action?, &trigger.name, &trigger.reason)?;
+                record.spec.cause = Some(trigger.cause.into());
+                Some(record)
+            }
+            Need::Unserved(name) => {
+                let earlier = &records.iter().find(|record| record.name() == *name)?.spec;
+                let mut record = new(earlier.action.get().ok()?, &earlier.requested_by, &earlier.reason)?;
+                let MaintenanceSpec { scope, strategy, cause, .. } = earlier.clone();
+                record.spec = MaintenanceSpec { scope, strategy, cause, ..record.spec };
+                Some(record)
+            }
+        }
+    };
+    due.iter().filter_map(build).collect()
+}
+
+/// Why a pending request no longer applies, if its trigger is gone.
+pub(crate) fn withdrawn(spec: &MaintenanceSpec, node: &Node, settings: &Settings, now: Timestamp) -> Option<String> {
+    spec.own_cause().filter(|cause| *cause != RequestCause::User)?;
+    let stands = triggers_of(node, settings, now).iter().any(|trigger| trigger.name == spec.requested_by);
+    (!stands).then(|| format!("its trigger no longer applies ({})", spec.requested_by))
+}
+
+/// The action for a trigger. kured reboots only a node that has a sentinel, so maint must be able to create one.
+/// Fails if no action is available, or if it is unknown whether kured is installed.
+pub fn trigger_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
+    let has_sentinel = settings.kured.sentinel.is_enabled()
+        && facts.daemon_sets.good().filter_map(kured_container).any(|container| sentinel_of(container).is_ok());
+    match (settings.requests.action, unattended_action(facts, settings)?) {
+        (None | Some(Action::Kured), Action::Kured) if has_sentinel => Ok(Action::Kured),
+        (None | Some(Action::Pod), _) if settings.action.pod.enabled => Ok(Action::Pod),
+        (_, Action::Kured) => {
+            Err("maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and \
+             check it with `maint doctor`, or use action `pod`"
+                .to_owned())
+        }
+        _ => Err("[requests] action is `kured`, but no kured queries maint (see `maint doctor`)".to_owned()),
+    }
+}
+
+/// Sorts nodes for a rolling reboot: workers, then control-plane and etcd nodes, then the node of maint's leader.
+pub fn sort_for_roll(nodes: &mut [&Node], leader: Option<&str>) {
+    nodes.sort_by_cached_key(|node| {
+        let name = &node.metadata.name;
+        (leader == Some(name.as_str()), node.is_control_plane() || node.is_etcd(), name.clone())
+    });
+}
+
+/// The action for an unattended reboot: `kured` if kured queries maint, otherwise `pod` if it is enabled.
+/// Fails if no action is available, or if it is unknown whether kured is installed.
+pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
+    if is_gated(facts, settings) {
+        return Ok(Action::Kured);
+    }
+    // If kured might be installed, a pod could bypass its lock.
+    match find_locks(facts) {
+        LockLocations::Unreadable(why) => Err(why),
+        _ if settings.action.pod.enabled => Ok(Action::Pod),
+        LockLocations::NotInstalled => {
+            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or \
+                 use maint run"
+                .to_owned())
+        }
+        LockLocations::Found(_) => {
+            Err("kured does not query maint (check its --prometheus-url) and action `pod` is not enabled".to_owned())
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! Tests of the triggers, their marks, and the requests that follow.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::api::names::{ANNOTATION_PROVEN, ANNOTATION_REBOOT_REQUESTED, ANNOTATION_TRIGGERS};
+use crate::facts::{FailureKind, Observation};
+use crate::gates::testing::{ago, good, known, node, now};
+
+const DAY: i64 = 86_400;
+const BOOT: &str = "boot-worker2";
+const TRIGGERS: &str = "[requests]\nmax_uptime = '30d'\nconditions = ['KernelDeadlock']\nlabels = ['reboot', 'a/b=c']";
+
+fn settings(text: &str) -> Settings {
+    Settings::parse(text, "f").expect("settings")
+}
+
+fn facts(node: &Value, runs: &[Value]) -> Facts {
+    Facts { nodes: good(std::slice::from_ref(node)), maintenances: known(runs), ..Facts::default() }
+}
+
+fn requests(node: &Value, runs: &[Value]) -> Vec<MaintenanceSpec> {
+    let records: Vec<Maintenance> =
+        runs.iter().map(|run| serde_json::from_value(run.clone()).expect("a Maintenance")).collect();
+    let facts = facts(node, runs);
+    let created = maintenances(&due(&facts, &settings(TRIGGERS), now()), &records, Some(Action::Pod), now());
+    created.into_iter().map(|record| record.spec).collect()
+}
+
+fn annotate(node: &mut Value, key: &str, value: &str) {
+    node["metadata"]["annotations"][key] = json!(value);
+}
+
+fn verified(node: &mut Value, boot: &str, days: i64) {
+    annotate(node, ANNOTATION_PROVEN, &json!({"bootID": boot, "at": ago(days * DAY)}).to_string());
+}
+
+fn condition(node: &mut Value, status: &str) {
+    node["status"]["conditions"] = json!([{"type": "KernelDeadlock", "status": status, "message": "hung\nmore"}]);
+}
+
+fn label(node: &mut Value, key: &str, value: &str) {
+    node["metadata"]["labels"] = json!({key: value});
+}
+
+#[test]
+fn each_trigger_requests_the_current_boot() {
+    type Change = fn(&mut Value);
+    let rows: [(Change, Option<&str>); 15] = [
+        (|_| {}, None),
+        (|node| annotate(node, ANNOTATION_REBOOT_REQUESTED, "kernel"), Some("annotation: kernel")),
+        (|node| verified(node, BOOT, 30), Some("max_uptime: the node has been up for more than 30d")),
+        (|node| verified(node, BOOT, 29), None),
+        (|node| verified(node, BOOT, -40), None),
+        (|node| verified(node, "an earlier boot", 300), None),
+        (|node| annotate(node, ANNOTATION_PROVEN, "garbage"), None),
+        (
+            |node| {
+                verified(node, BOOT, 20_000);
+                node["metadata"]["creationTimestamp"] = json!(ago(DAY));
+            },
+            None,
+        ),
+        (|node| condition(node, "True"), Some("condition KernelDeadlock: hung")),
+        (|node| condition(node, "False"), None),
+        (|node| condition(node, "Unknown"), None),
+        (|node| label(node, "reboot", "1"), Some("label reboot=1")),
+        (|node| label(node, "reboot", "false"), None),
+        (|node| label(node, "a/b", "c"), Some("label a/b=c")),
+        (|node| label(node, "a/b", "d"), None),
+    ];
+    for (row, (change, expected)) in rows.into_iter().enumerate() {
+        let mut node = node("worker2");
+        change(&mut node);
+        let spec = requests(&node, &[]).pop();
+        assert_eq!(spec.as_ref().and_then(MaintenanceSpec::own_request).as_deref(), expected, "row {row}");
+        assert!(spec.is_none_or(|spec| spec.boot_id.as_deref() == Some(BOOT) && spec.trigger.as_str() == "unattended"));
+    }
+}
+
+/// Writes the marks as the monitor does, and returns whether the node is requested.
+fn poll(node: &mut Value) -> bool {
+    for marks in marks_to_write(&facts(node, &[]), &settings(TRIGGERS)) {
+        match marks.value {
+            Some(value) => annotate(node, ANNOTATION_TRIGGERS, &value),
+            None => node["metadata"]["annotations"] = json!({}),
+        }
+    }
+    assert_eq!(marks_to_write(&facts(node, &[]), &settings(TRIGGERS)), [], "one write suffices");
+    !requests(node, &[]).is_empty()
+}
+
+#[test]
+fn a_trigger_of_an_earlier_boot_counts_again_only_after_it_was_cleared() {
+    let switches: [fn(&mut Value, bool); 2] = [
+        |node, on| condition(node, if on { "True" } else { "False" }),
+        |node, on| label(node, if on { "reboot" } else { "other" }, "true"),
+    ];
+    for switch in switches {
+        let mut node = node("worker2");
+        switch(&mut node, true);
+        assert!(poll(&mut node) && poll(&mut node));
+        for boot in ["second", "third"] {
+            node["status"]["nodeInfo"]["bootID"] = json!(boot);
+            assert!(!poll(&mut node), "{boot}");
+        }
+        switch(&mut node, false);
+        assert!(!poll(&mut node));
+        switch(&mut node, true);
+        assert!(poll(&mut node));
+        annotate(&mut node, ANNOTATION_TRIGGERS, "garbage");
+        assert!(!poll(&mut node), "the boot is unknown");
+    }
+}
+
+#[test]
+fn an_unknown_condition_is_not_cleared() {
+    let mut node = node("worker2");
+    condition(&mut node, "True");
+    assert!(poll(&mut node));
+    node["status"]["nodeInfo"]["bootID"] = json!("second");
+    for status in ["Unknown", "True"] {
+        condition(&mut node, status);
+        assert!(!poll(&mut node), "{status}");
+    }
+}
+
+/// A run on worker2 that was created `hours` ago. It has started unless it was superseded or could not.
+fn run(cause: Option<&str>, phase: &str, outcome: &str, hours: i64) -> Value {
+    let mut run = json!({
+        "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
+        "metadata": {"name": format!("run-{hours}"), "creationTimestamp": ago(hours * 3600)},
+        "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended", "bootID": BOOT,
+            "requestedBy": "anna", "reason": "new disk"},
+        "status": {"phase": phase, "outcome": outcome},
+    });
+    if let Some(cause) = cause {
+        run["spec"]["cause"] = json!(cause);
+    }
+    if !["Superseded", "ActionNotStarted"].contains(&outcome) {
+        run["status"]["node"] = json!({"bootIdBefore": BOOT});
+    }
+    run
+}
+
+#[test]
+fn a_users_request_returns_until_the_node_reboots_or_it_is_cancelled() {
+    let user = |phase, outcome| run(Some("user"), phase, outcome, 9);
+    let cancelled = |mut run: Value| {
+        run["spec"]["cancel"] = json!({"by": "anna", "at": ago(5)});
+        run
+    };
+    let failed = || user("Failed", "DrainDeadline");
+    let rows = [
+        ("backed out", vec![failed()], true),
+        ("the window closed", vec![user("Cancelled", "WindowClosed")], true),
+        ("a manual run failed", vec![user("Cancelled", "Superseded"), run(None, "Failed", "DrainDeadline", 8)], true),
+        (
+            "an older one was cancelled",
+            vec![cancelled(run(Some("user"), "Cancelled", "Cancelled", 20)), failed()],
+            true,
+        ),
+        ("cancelled", vec![cancelled(user("Cancelled", "Cancelled"))], false),
+        ("a later one was cancelled", vec![failed(), cancelled(run(None, "Cancelled", "Cancelled", 8))], false),
+        ("accepted", vec![user("Succeeded", "AcceptedUnproven")], false),
+        ("it cannot start", vec![user("Failed", "ActionNotStarted")], false),
+        ("kured's request waits", vec![failed(), run(None, "Pending", "", 8)], false),
+        ("within the backoff", vec![run(Some("user"), "Failed", "DrainDeadline", 0)], false),
+        ("kured's own", vec![run(None, "Failed", "DrainDeadline", 9)], false),
+    ];
+    for (row, runs, expected) in rows {
+        let spec = requests(&node("worker2"), &runs).pop();
+        let found = spec.map(|spec| (spec.own_cause(), spec.own_request(), spec.action.to_string()));
+        let again = (Some(RequestCause::User), Some("anna: new disk".to_owned()), "kured".to_owned());
+        assert_eq!(found, expected.then_some(again), "{row}");
+    }
+    let mut rebooted = node("worker2");
+    rebooted["status"]["nodeInfo"]["bootID"] = json!("second");
+    assert_eq!(requests(&rebooted, &[failed()]), []);
+}
+
+#[test]
+fn a_node_has_one_active_request() {
+    let mut node = node("worker2");
+    label(&mut node, "reboot", "true");
+    verified(&mut node, BOOT, 40);
+    assert_eq!(requests(&node, &[]).len(), 1);
+    assert_eq!(requests(&node, &[run(None, "Pending", "", 9)]), []);
+    assert_eq!(due(&facts(&node, &[json!({"metadata": {"name": "malformed"}})]), &settings(TRIGGERS), now()), []);
+    let mut cleaning = run(Some("label"), "Failed", "HandoverTimeout", 9);
+    assert_eq!(requests(&node, std::slice::from_ref(&cleaning)).len(), 1);
+    cleaning["metadata"]["finalizers"] = json!(["maint.dev/in-flight"]);
+    cleaning["status"]["kured"] = json!({"sentinel": {"path": "/run/f"}});
+    assert_eq!(requests(&node, &[cleaning]), [], "its sentinel is still there");
+}
+
+#[test]
+fn a_trigger_gets_an_action_that_can_reboot() {
+    let kured = |url: &str| {
+        good(&[json!({
+            "metadata": {"name": "kured", "namespace": "kube-system"},
+            "spec": {"template": {"spec": {"containers": [{
+                "name": "kured", "image": "kured:1.14.2", "args": [format!("--prometheus-url={url}")],
+                "env": [{"name": "KURED_NODE_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
+            }]}}},
+            "status": {"desiredNumberScheduled": 3, "numberReady": 3},
+        })])
+    };
+    let (gated, other) = (|| kured("http://maint.maint/kured/$(KURED_NODE_ID)"), || kured("http://prometheus:9090"));
+    let (pod, sentinel) = ("action.pod.enabled = true\n", "kured.sentinel.enabled = true\n");
+    let unreadable = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
+    let rows = [
+        (gated(), format!("{pod}{sentinel}"), "kured"),
+        (gated(), format!("{pod}{sentinel}requests.action = 'pod'"), "pod"),
+        (gated(), pod.to_owned(), "pod"),
+        (gated(), String::new(), "maint cannot create kured's sentinel"),
+        (other(), format!("{pod}{sentinel}"), "pod"),
+        (other(), format!("{pod}{sentinel}requests.action = 'kured'"), "[requests] action is `kured`, but"),
+        (other(), sentinel.to_owned(), "kured does not query maint"),
+        (good(&[]), pod.to_owned(), "pod"),
+        (good(&[]), String::new(), "kured is not installed"),
+        (unreadable, pod.to_owned(), "cannot read DaemonSets"),
+    ];
+    for (daemon_sets, text, expected) in rows {
+        match trigger_action(&Facts { daemon_sets, ..Facts::default() }, &settings(&text)) {
+            Ok(action) => assert_eq!(action.as_str(), expected, "{text}"),
+            Err(why) => assert!(expected.contains(' ') && why.starts_with(expected), "{text}: {why}"),
+        }
+    }
+}
+
+#[test]
+fn a_roll_takes_workers_first_and_the_leaders_node_last() {
+    let documents = [("a", true), ("b", false), ("c", true), ("d", false)].map(|(name, is_server)| {
+        let mut node = node(name);
+        label(&mut node, if is_server { "node-role.kubernetes.io/control-plane" } else { "other" }, "");
+        node
+    });
+    let listed = good::<Node>(&documents);
+    for (leader, expected) in [(None, "bdac"), (Some("a"), "bdca"), (Some("b"), "dacb")] {
+        let mut nodes: Vec<&Node> = listed.good().collect();
+        sort_for_roll(&mut nodes, leader);
+        assert_eq!(nodes.iter().map(|node| node.metadata.name.as_str()).collect::<String>(), expected);
+    }
+}
+
+#[test]
+fn invalid_triggers_are_reported_with_their_line() {
+    let rows = [
+        ("max_uptime = '30m'", "expected at least 1d"),
+        ("max_uptime = '1mo'", "not a valid duration"),
+        ("max_uptime = '30d'\n[monitor]\npost_check = false", "needs `monitor.post_check = true`"),
+        ("conditions = ['Ready']", "needs no reboot"),
+        ("conditions = ['KernelDeadlock=True']", "expected the type of a condition"),
+        ("labels = ['a!=b']", "expected a label"),
+        ("labels = ['']", "expected a label"),
+        ("action = 'external'", "expected `kured` or `pod`"),
+        ("action = 'pod'", "needs `action.pod.enabled = true`"),
+    ];
+    for (text, expected) in rows {
+        let lines = Settings::parse(&format!("[requests]\n{text}"), "f").expect_err(text).lines();
+        assert!(lines.iter().any(|line| line.contains(expected) && line.contains("f:2")), "{lines:?}");
+    }
+    settings("requests.conditions = ['kured.dev/reboot-required']");
+}

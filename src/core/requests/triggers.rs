@@ -1,0 +1,130 @@
+//! What on a Node requests its reboot: the annotation, a condition, a label or its uptime.
+//!
+//! maint removes its own annotation after the reboot. Conditions and labels belong to other clients and can outlive a
+//! reboot, and a label has no timestamp. The annotation `maint.dev/triggers` therefore records the boot in which each
+//! was first seen. It counts only in that boot, and again after it was cleared.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use crate::api::{Document as _, RequestCause, VerifiedBoot, names};
+use crate::config::Settings;
+use crate::facts::{Facts, Node, TriState};
+use crate::text::{duration, shorten};
+
+/// Maximum characters of a condition's message in a request. node-problem-detector puts log lines there.
+const MAX_MESSAGE_CHARS: usize = 200;
+
+/// A trigger that requests the node's reboot.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NodeTrigger {
+    /// Its kind.
+    pub cause: RequestCause,
+    /// What identifies it, such as `condition KernelDeadlock`. It becomes `spec.requestedBy`.
+    pub name: String,
+    /// What it says about the node. May be empty.
+    pub reason: String,
+}
+
+/// A change to the annotation `maint.dev/triggers` of one node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TriggerMarks {
+    /// The node.
+    pub node: String,
+    /// Its resourceVersion as read.
+    pub resource_version: String,
+    /// The new value. `None` removes the annotation.
+    pub value: Option<String>,
+}
+
+/// The triggers that request a reboot of the node's current boot.
+pub fn triggers_of(node: &Node, settings: &Settings, now: Timestamp) -> Vec<NodeTrigger> {
+    let annotation = node.metadata.annotations.get(names::ANNOTATION_REBOOT_REQUESTED).map(|reason| NodeTrigger {
+        cause: RequestCause::Annotation,
+        name: RequestCause::Annotation.as_str().to_owned(),
+        reason: reason.clone(),
+    });
+    let current = signals(node, settings).into_iter().filter(|signal| first_boot(node, &signal.name) == node.boot_id);
+    annotation.into_iter().chain(current).chain(uptime(node, settings, now)).collect()
+}
+
+/// The conditions and labels that are still set from an earlier boot. They request nothing.
+pub fn spent_triggers(node: &Node, settings: &Settings) -> Vec<NodeTrigger> {
+    signals(node, settings).into_iter().filter(|signal| first_boot(node, &signal.name) != node.boot_id).collect()
+}
+
+/// The annotations that are out of date. A node gets no request until its annotation is written.
+pub fn marks_to_write(facts: &Facts, settings: &Settings) -> Vec<TriggerMarks> {
+    let change = |node: &Node| {
+        let mut marks = stored_marks(node).unwrap_or_default();
+        // A reporter that cannot tell has not cleared its condition.
+        marks.retain(|name, _| {
+            let unknown = node.conditions.iter().filter(|condition| condition.status == TriState::Unknown);
+            unknown.map(|condition| condition_name(&condition.kind)).any(|unknown| unknown == *name)
+        });
+        for signal in signals(node, settings) {
+            let boot = first_boot(node, &signal.name);
+            marks.insert(signal.name, boot);
+        }
+        let value = serde_json::to_string(&marks).ok().filter(|_| !marks.is_empty());
+        (value.as_ref() != node.metadata.annotations.get(names::ANNOTATION_TRIGGERS)).then(|| TriggerMarks {
+            node: node.metadata.name.clone(),
+            resource_version: node.metadata.resource_version.clone(),
+            value,
+        })
+    };
+    facts.nodes.good().filter(|node| !node.boot_id.is_empty()).filter_map(change).collect()
+}
+
+/// The boot ID by trigger name, or `None` if the annotation is unreadable.
+fn stored_marks(node: &Node) -> Option<BTreeMap<String, String>> {
+    let text = node.metadata.annotations.get(names::ANNOTATION_TRIGGERS);
+    text.map_or_else(|| Some(BTreeMap::new()), |text| serde_json::from_str(text).ok())
+}
+
+/// The boot in which a condition or label was first seen. If that is unknown, it is not the current one.
+fn first_boot(node: &Node, name: &str) -> String {
+    match stored_marks(node) {
+        Some(mut marks) => marks.remove(name).unwrap_or_else(|| node.boot_id.clone()),
+        None => "unknown".to_owned(),
+    }
+}
+
+fn condition_name(kind: &str) -> String {
+    format!("condition {kind}")
+}
+
+/// The configured conditions that are True and the configured labels that are set.
+fn signals(node: &Node, settings: &Settings) -> Vec<NodeTrigger> {
+    let conditions = settings.requests.conditions.iter().filter_map(|kind| node.condition(kind));
+    let conditions = conditions.filter(|condition| condition.status == TriState::True).map(|condition| {
+        let text = if condition.message.is_empty() { &condition.reason } else { &condition.message };
+        let reason = shorten(text.lines().next().unwrap_or_default(), MAX_MESSAGE_CHARS);
+        NodeTrigger { cause: RequestCause::Condition, name: condition_name(&condition.kind), reason }
+    });
+    let labels = settings.requests.labels.iter().filter_map(|label| {
+        let (key, expected) = label.split_once('=').map_or((label.as_str(), None), |(key, value)| (key, Some(value)));
+        let value = node.metadata.labels.get(key)?;
+        expected.map_or(!value.eq_ignore_ascii_case("false"), |expected| expected == value).then(|| NodeTrigger {
+            cause: RequestCause::Label,
+            name: format!("label {key}={value}"),
+            reason: String::new(),
+        })
+    });
+    conditions.chain(labels).collect()
+}
+
+/// A Node has no boot time, and it can stay Ready through a reboot. The time at which maint verified the current boot ID
+/// is never before the boot, so the uptime is never overestimated.
+fn uptime(node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigger> {
+    let limit = settings.requests.max_uptime?.0;
+    let verified = VerifiedBoot::parse(node.metadata.annotations.get(names::ANNOTATION_PROVEN)?).ok()?;
+    // A leader whose clock was not set yet wrote a time before the Node existed.
+    let since = node.metadata.created.map_or(verified.at, |created| created.max(verified.at));
+    (verified.boot_id == node.boot_id && now.duration_since(since) >= limit).then(|| NodeTrigger {
+        cause: RequestCause::Uptime,
+        name: "max_uptime".to_owned(),
+        reason: format!("the node has been up for more than {}", duration(limit.as_secs())),
+    })
+}
