@@ -169,7 +169,7 @@ enum Command {
     Serve(serve::Serve),
     /// Send DNS queries over UDP and TCP and count the losses, as the canary pod does (read-only)
     Canary(canary::Canary),
-    /// Request a node reboot and watch it until the node is verified
+    /// Reboot nodes now and watch until they are verified, or queue them for a window
     Reboot(reboot::Reboot),
     /// Cordon or drain a node, run a command once, then verify the node
     Run(run::Run),

@@ -12,12 +12,14 @@ use super::cluster::{Permission, Session, forbidden};
 use super::request::is_kured_request;
 use super::{Exit, Failure};
 
-/// Chooses the action for a reboot. `pending` holds the node's Maintenances that the new one will replace.
+/// Chooses the action for a reboot. `pending` holds the node's Maintenances that the new one will replace. `facts`
+/// are the nodes and the DaemonSets, if they have been read.
 ///
 /// # Errors
 /// A usage error if no action can succeed. Exit code 4 if kured's DaemonSet cannot be read.
 pub async fn choose_action(
     session: &Session,
+    facts: Option<&Facts>,
     named: Option<Action>,
     node: &Node,
     pending: &[Maintenance],
@@ -27,16 +29,22 @@ pub async fn choose_action(
     if named == Some(Action::External) || (named == Some(Action::Pod) && published.is_none()) {
         return Ok(ActionChoice { action: named, reason: "set by --action".to_owned() });
     }
-    let (settings, name) = (published.unwrap_or(&session.settings), node.metadata.name.as_str());
-    let facts = session.facts(&[SourceId::Nodes, SourceId::DaemonSets]).await;
+    let (settings, name) = (session.leader_settings(), node.metadata.name.as_str());
+    let read;
+    let facts = if let Some(facts) = facts {
+        facts
+    } else {
+        read = session.facts(&[SourceId::Nodes, SourceId::DaemonSets]).await;
+        &read
+    };
     let reboot = Reboot {
-        facts: &facts,
+        facts,
         settings,
         node: name,
         is_queried: pending.iter().any(|record| is_kured_request(record, node)),
         insists_on_kured: named == Some(Action::Kured),
     };
-    let Routes { usable, mut obstacles } = reboot.routes().map_err(|why| read_error(&facts, &why, name))?;
+    let Routes { usable, mut obstacles } = reboot.routes().map_err(|why| read_error(facts, &why, name))?;
     let is_allowed = |action: Action| named.is_none_or(|named| named == action);
     for route in usable.into_iter().filter(|route| is_allowed(route.action)) {
         let rejected = match &route.pod {

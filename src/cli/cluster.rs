@@ -186,6 +186,25 @@ impl Session {
         self.observer.source()
     }
 
+    /// The cluster's name, if it has one, and its source.
+    pub fn cluster(&self) -> String {
+        let name = self.settings.cluster_name.as_ref().map(|name| format!("{name}, ")).unwrap_or_default();
+        format!("{name}{}", self.source())
+    }
+
+    /// The settings with which the leader acts, if it has published them, and otherwise the session's.
+    pub fn leader_settings(&self) -> &Settings {
+        self.installation.published.as_ref().map_or(&self.settings, |published| &published.settings)
+    }
+
+    /// The node of the leader's pod, if the Lease and the facts' own pods show it.
+    pub async fn leader_node(&self, facts: &Facts) -> Option<String> {
+        let Observation::Known { value: lease, .. } = self.lease().await else { return None };
+        // The identity is the pod name, `_` and a random suffix.
+        let (pod, _) = lease.holder.rsplit_once('_')?;
+        facts.own_pods.good().find(|own| own.metadata.name == pod)?.node_name.clone()
+    }
+
     /// Reads the current state of the given sources.
     pub async fn facts(&self, sources: &[SourceId]) -> Facts {
         self.observer
@@ -208,19 +227,8 @@ impl Session {
     /// read.
     pub async fn node(&self, name: &str) -> anyhow::Result<Node> {
         let facts = self.facts(&[SourceId::Nodes]).await;
-        let items = match &facts.nodes {
-            Observation::Known { value, .. } => value,
-            Observation::Failed { kind, detail, .. } if kind.as_str() == "forbidden" => {
-                return Err(forbidden(Permission::NODES, detail));
-            }
-            Observation::Failed { kind, detail, .. } => {
-                let text = format!("cannot list nodes ({kind}): {detail}\n  hint: {UNHEALTHY_SERVER_HINT}");
-                return Err(Failure { exit: Exit::Unknown, text }.into());
-            }
-            _ => return Err(anyhow!("cannot list nodes")),
-        };
         let mut known = Vec::new();
-        for item in items {
+        for item in node_items(&facts)? {
             match item {
                 Item::Good(node) if node.metadata.name == name => return Ok(node.clone()),
                 Item::Malformed(bad) if bad.object == format!("Node {name}") => {
@@ -323,7 +331,7 @@ impl Session {
         if self.node(name).await.is_ok() {
             return Err(Failure::usage(format!("node {name} has no runs\n  hint: maint history")).into());
         }
-        let mut unknown = UnknownName::new("run", name, records.iter().map(name_of).collect());
+        let mut unknown = UnknownName::new("run", name, records.iter().map(|one| one.name().to_owned()).collect());
         unknown.known.truncate(MAX_NAMES_IN_ERROR);
         if unknown.known.is_empty() {
             return Err(Failure::usage(format!("unknown run `{name}`; there are no runs")).into());
@@ -344,14 +352,25 @@ impl Session {
     }
 }
 
-/// The name of a Maintenance.
-pub fn name_of(record: &Maintenance) -> String {
-    record.metadata.name.clone().unwrap_or_default()
+/// The nodes of the facts.
+/// Fails if they could not be read.
+pub fn node_items(facts: &Facts) -> anyhow::Result<&[Item<Node>]> {
+    match &facts.nodes {
+        Observation::Known { value, .. } => Ok(value),
+        Observation::Failed { kind, detail, .. } if kind.as_str() == "forbidden" => {
+            Err(forbidden(Permission::NODES, detail))
+        }
+        Observation::Failed { kind, detail, .. } => {
+            let text = format!("cannot list nodes ({kind}): {detail}\n  hint: {UNHEALTHY_SERVER_HINT}");
+            Err(Failure { exit: Exit::Unknown, text }.into())
+        }
+        _ => Err(anyhow!("cannot list nodes")),
+    }
 }
 
 /// `worker2-x7k2m (Draining)`
 pub fn name_and_phase(record: &Maintenance) -> String {
-    format!("{} ({})", name_of(record), record.phase())
+    format!("{} ({})", record.name(), record.phase())
 }
 
 /// Turns a failed call into an error message with a hint. Callers handle missing objects, so `NotFound` here means that

@@ -9,7 +9,7 @@ use maint_core::facts::Observation;
 use maint_core::text::duration;
 use maint_engine::controller::Records as _;
 
-use super::cluster::{Session, name_of};
+use super::cluster::Session;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The leader reads the halt at least every ten seconds.
@@ -47,7 +47,7 @@ pub async fn await_leader(
     loop {
         for run in runs.iter_mut().filter(|run| !is_handled(run)) {
             // After a failed read the last known state stands, which is unconfirmed.
-            if let Ok(Some(newer)) = session.records.get(&name_of(run)).await {
+            if let Ok(Some(newer)) = session.records.get(run.name()).await {
                 *run = newer;
             }
         }

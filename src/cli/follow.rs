@@ -12,7 +12,7 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use maint_engine::runtime::Instant;
 
-use super::cluster::{Session, is_before_commit, name_of};
+use super::cluster::{Session, is_before_commit};
 use super::interrupt::Interrupts;
 use super::terminal::Screen;
 use super::{Common, Exit, Output, terminal};
@@ -82,7 +82,7 @@ impl<'a> Watcher<'a> {
     ) -> Self {
         Self {
             session,
-            name: name_of(record),
+            name: record.name().to_owned(),
             follow,
             screen: Screen::new(),
             interrupts,
@@ -140,6 +140,11 @@ impl<'a> Watcher<'a> {
                 }
             }
         }
+    }
+
+    /// Ends the watch and returns the interrupts, for the next one.
+    pub fn into_interrupts(self) -> Interrupts {
+        self.interrupts
     }
 
     /// Prints a line to stderr.
@@ -262,7 +267,7 @@ fn print_result(session: &Session, common: &Common, record: &Maintenance) -> any
         Output::Text => terminal::stdout(&format!("{}\n", verdict(record, common.style(), now)))?,
         Output::Json => terminal::json(&RunDocument::new(record, now))?,
     }
-    let name = name_of(record);
+    let name = record.name().to_owned();
     match record.phase() {
         Phase::Succeeded => return Ok(Exit::Success),
         Phase::Held => terminal::stderr(&held_hints(record, &name))?,

@@ -34,6 +34,15 @@ impl Interrupts {
         Self { signals: None, pending: true }
     }
 
+    /// Takes an interrupt that has already arrived, if any.
+    pub async fn is_pending(&mut self) -> bool {
+        tokio::select! {
+            biased;
+            () = self.next() => true,
+            () = std::future::ready(()) => false,
+        }
+    }
+
     /// Waits for the next interrupt.
     pub async fn next(&mut self) {
         #[cfg(test)]

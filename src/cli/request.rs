@@ -14,7 +14,7 @@ use maint_core::preview::{self, ActionChoice};
 use maint_core::text::{duration, sanitize};
 use maint_engine::execute::WriteError;
 
-use super::cluster::{Permission, Requester, Session, conflict, explain, name_and_phase, name_of};
+use super::cluster::{Permission, Requester, Session, conflict, explain, name_and_phase};
 use super::commands::check::unread_sources;
 use super::input::quoted;
 use super::live::ConnectError;
@@ -35,8 +35,6 @@ const NOT_OVERRIDABLE: [GateId; 4] = [GateId::Control, GateId::Exclusive, GateId
 /// The arguments that describe a manual run.
 #[derive(Debug, Args)]
 pub struct RequestArgs {
-    /// Name of the node
-    node: String,
     /// Reason for the maintenance, stored with the run
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
@@ -51,10 +49,10 @@ pub struct RequestArgs {
     overrides: Vec<String>,
     /// Skip the confirmation prompt (required without a terminal)
     #[arg(short, long)]
-    yes: bool,
+    pub yes: bool,
     /// Show the verdict, the drain and the steps like `maint plan`, and request nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
     #[command(flatten)]
     who: Requester,
 }
@@ -66,6 +64,7 @@ impl RequestArgs {
     /// A usage error for an unknown or non-overridable gate, a strategy weaker than the scope's, or no way to confirm.
     pub fn build_spec(
         &self,
+        node: &str,
         settings: &Settings,
         scope: &Scope,
         action: Option<Action>,
@@ -85,7 +84,7 @@ impl RequestArgs {
         }
         let timeout = self.wait.map_or(settings.run.start_timeout_seconds, |wait| wait.as_secs());
         Ok(MaintenanceSpec {
-            node_name: self.node.clone(),
+            node_name: node.to_owned(),
             scope: scope.name.clone(),
             action: action.map(Into::into).unwrap_or_default(),
             trigger: Trigger::Manual.into(),
@@ -97,22 +96,6 @@ impl RequestArgs {
             overrides,
             ..MaintenanceSpec::default()
         })
-    }
-
-    /// Reads the node and its pending Maintenances.
-    /// Fails if the node does not exist, or one of its runs is in progress.
-    pub async fn load_target(&self, session: &Session) -> anyhow::Result<(Node, Vec<Maintenance>)> {
-        let node = session.node(&self.node).await?;
-        let active = session.active_of(&self.node).await?;
-        if let Some(running) = active.iter().find(|record| record.phase() != Phase::Pending) {
-            let name = name_of(running);
-            return Err(conflict(format!(
-                "a run on {} is in progress: {}\n  hint: maint show {name}",
-                self.node,
-                name_and_phase(running)
-            )));
-        }
-        Ok((node, active))
     }
 
     /// Shows what the run would do and asks the user to confirm. With `--dry-run`, returns the exit code instead.
@@ -128,14 +111,14 @@ impl RequestArgs {
             return Ok(None);
         }
         let settings = &session.settings;
-        let facts = session.facts_about(&self.node, preview::sources(settings), self.dry_run).await;
+        let facts = session.facts_about(&spec.node_name, preview::sources(settings), self.dry_run).await;
         let now = session.clock.now();
         let input = preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
         let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
         let head = PlanHeader::new(now, now, None, origin, &unread_sources(&facts));
         let command = format!(
             "maint check {} --scope {} --manual{}",
-            quoted(&self.node),
+            quoted(&spec.node_name),
             quoted(&scope.name),
             common.arguments()
         );
@@ -151,44 +134,59 @@ impl RequestArgs {
             }
             return Ok(Some(report.verdict.into()));
         }
-        let name = settings.cluster_name.as_ref().map(|name| format!("{name}, ")).unwrap_or_default();
-        let cluster = format!("{name}{}", session.source());
         let summary = output::plan_summary(&report, Style { color: common.colors_stderr(), ..common.style() });
-        confirm(&prompt(&cluster, spec, scope, pending, &summary), &self.node)?;
+        let prompt = prompt(&session.cluster(), spec, scope, pending, &summary);
+        confirm(&prompt, &spec.node_name, "the name does not match the node")?;
         Ok(None)
     }
+}
 
-    /// Supersedes the node's pending Maintenances and creates the new one. Carries over kured's last query.
-    /// Fails if the API server rejects a write.
-    pub async fn create(
-        &self,
-        session: &Session,
-        spec: &MaintenanceSpec,
-        node: &Node,
-        pending: &[Maintenance],
-    ) -> anyhow::Result<Maintenance> {
-        let query = last_kured_query(spec, node, pending);
-        for _ in 0..NAME_ATTEMPTS {
-            let name = record_name(&self.node, &session.rng.suffix(SUFFIX_LENGTH));
-            supersede(session, pending, &name).await?;
-            let mut record = Maintenance::new(&name, spec.clone());
-            record.metadata.annotations =
-                query.map(|query| [(names::ANNOTATION_ASKED.to_owned(), query.to_owned())].into());
-            match session.requests.create(&record).await {
-                Ok(record) => return Ok(record),
-                // The name is taken and nothing was written. Try another name.
-                Err(WriteError::Conflict(_)) => {}
-                Err(error @ (WriteError::TimedOut { .. } | WriteError::Transport(_))) => {
-                    return Err(anyhow!(
-                        "{error}\n  hint: check with `maint show {name}` whether the run was created; `maint \
-                         cancel {name}` cancels it"
-                    ));
-                }
-                Err(error) => return Err(explain(error, Permission::CREATE)),
-            }
-        }
-        Err(conflict(format!("{NAME_ATTEMPTS} generated names in a row were already taken; try again")))
+/// Reads the node and its pending Maintenances.
+/// Fails if the node does not exist, or one of its runs is in progress.
+pub async fn load_target(session: &Session, name: &str) -> anyhow::Result<(Node, Vec<Maintenance>)> {
+    let node = session.node(name).await?;
+    let active = session.active_of(name).await?;
+    match active.iter().find(|record| record.phase() != Phase::Pending) {
+        Some(running) => Err(in_progress(running)),
+        None => Ok((node, active)),
     }
+}
+
+/// The error for a node that has a run in progress.
+pub fn in_progress(running: &Maintenance) -> anyhow::Error {
+    let (node, name) = (&running.spec.node_name, running.name());
+    conflict(format!("a run on {node} is in progress: {}\n  hint: maint show {name}", name_and_phase(running)))
+}
+
+/// Supersedes the node's pending Maintenances and creates the new one. Carries over kured's last query.
+/// Fails if the API server rejects a write.
+pub async fn create(
+    session: &Session,
+    spec: &MaintenanceSpec,
+    node: &Node,
+    pending: &[Maintenance],
+) -> anyhow::Result<Maintenance> {
+    let query = last_kured_query(spec, node, pending);
+    for _ in 0..NAME_ATTEMPTS {
+        let name = record_name(&spec.node_name, &session.rng.suffix(SUFFIX_LENGTH));
+        supersede(session, pending, &name).await?;
+        let mut record = Maintenance::new(&name, spec.clone());
+        record.metadata.annotations =
+            query.map(|query| [(names::ANNOTATION_ASKED.to_owned(), query.to_owned())].into());
+        match session.requests.create(&record).await {
+            Ok(record) => return Ok(record),
+            // The name is taken and nothing was written. Try another name.
+            Err(WriteError::Conflict(_)) => {}
+            Err(error @ (WriteError::TimedOut { .. } | WriteError::Transport(_))) => {
+                return Err(anyhow!(
+                    "{error}\n  hint: check with `maint show {name}` whether the run was created; `maint \
+                     cancel {name}` cancels it"
+                ));
+            }
+            Err(error) => return Err(explain(error, Permission::CREATE)),
+        }
+    }
+    Err(conflict(format!("{NAME_ATTEMPTS} generated names in a row were already taken; try again")))
 }
 
 /// Opens a session and validates the arguments against its settings. If the cluster is not even configured, invalid
@@ -233,7 +231,7 @@ fn kured_query_annotation(record: &Maintenance) -> Option<&str> {
 /// Marks the node's pending Maintenances as superseded by `name`.
 async fn supersede(session: &Session, active: &[Maintenance], name: &str) -> anyhow::Result<()> {
     for pending in active.iter().filter(|record| record.spec.superseded_by.is_none()) {
-        let old = name_of(pending);
+        let old = pending.name().to_owned();
         match session.requests.supersede(&old, name).await {
             Ok(()) => terminal::stderr(&format!("{name} replaces the pending run {old}\n"))?,
             // It was deleted, or already superseded by an earlier attempt or another client.
@@ -275,17 +273,18 @@ fn can_prompt() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Shows the prompt and reads the node name.
-fn confirm(prompt: &str, node: &str) -> anyhow::Result<()> {
+/// Shows the prompt and reads the answer.
+/// Fails with `mismatch` if it is not the `expected` one.
+pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<()> {
     terminal::stderr(prompt)?;
     let mut answer = String::new();
     if std::io::stdin().read_line(&mut answer)? == 0 {
         terminal::stderr("\n")?;
     }
-    if answer.trim() == node {
+    if answer.trim() == expected {
         return Ok(());
     }
-    Err(Failure::usage("the name does not match the node; no run was requested").into())
+    Err(Failure::usage(format!("{mismatch}; no run was requested")).into())
 }
 
 fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], summary: &str) -> String {

@@ -4,6 +4,7 @@ mod cluster;
 mod confirmation;
 mod lock;
 mod reboot;
+mod roll;
 mod runbooks;
 
 use clap::{CommandFactory as _, Parser as _};

@@ -31,6 +31,8 @@ mod notify;
 mod page;
 mod plan;
 mod post_check;
+#[cfg(target_os = "linux")]
+mod reboot;
 mod released;
 mod runbooks;
 #[cfg(target_os = "linux")]

@@ -2,17 +2,21 @@
 
 use clap::Args;
 use maint_core::api::record::{Maintenance, OperatorCommand};
-use maint_core::api::{Action, Outcome, Phase, names};
+use maint_core::api::{Action, Outcome, Phase, RequestCause, names};
 use maint_core::plan::{can_abort, can_retry};
+use maint_core::text::{quoted, sanitize};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit, name_of};
+use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit};
 use crate::cli::confirmation::{MAY_STILL_ACT, await_leader, may_still_act};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::{Common, Exit, Output, terminal};
+
+/// What follows a cancel that came after the commit.
+const CONTINUES: &str = "the action can no longer be prevented, and maint will verify and uncordon the node";
 
 /// Arguments of `done`.
 #[derive(Debug, Args)]
@@ -63,7 +67,7 @@ impl Done {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
         let record = session.record(&self.name).await?;
-        let name = name_of(&record);
+        let name = record.name().to_owned();
         let effect = done_effect(&record).map_err(conflict)?;
         let command = OperatorCommand { failed: self.failed, ..session.command(&by, &record) };
         send(&session, &name, Field::ActionDone, &command).await?;
@@ -89,7 +93,7 @@ impl Resume {
     ) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let record = session.record(&self.name).await?;
-        let name = name_of(&record);
+        let name = record.name().to_owned();
         let effect = resume_effect(&record, self.accept).map_err(conflict)?;
         let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };
         if !self.wait {
@@ -112,7 +116,7 @@ impl Cancel {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
         let record = session.record(&self.name).await?;
-        let name = name_of(&record);
+        let name = record.name().to_owned();
         let effect = cancel_effect(&record, self.accept).map_err(conflict)?;
         let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };
         send(&session, &name, Field::Cancel, &command).await?;
@@ -142,8 +146,13 @@ pub async fn confirm_cancel(
         (Ok(()), Phase::BackingOut) => "confirmed by the leader: the run is rolling back".to_owned(),
         (Ok(()), Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
         (Ok(()), phase) if phase.is_terminal() => format!("the run ended {phase}"),
-        (Ok(()), phase) => format!("too late: the run is already committed ({phase}); the node will still be verified"),
+        (Ok(()), phase) => format!("NOT cancelled: the run is already committed ({phase}) and continues; {CONTINUES}"),
     };
+    if record.spec.own_cause().is_some_and(|cause| cause != RequestCause::User) && !record.phase().is_committed() {
+        let (by, node) = (sanitize(&record.spec.requested_by), quoted(&record.spec.node_name));
+        let note = format!("\n  note: the request returns while its trigger applies ({by}); see `maint hold {node}`");
+        text.push_str(&note);
+    }
     if may_still_act(&record) {
         text.extend(["\n  warning: ", MAY_STILL_ACT]);
     }
@@ -192,7 +201,7 @@ fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
         let how = if command.failed { " as failed" } else { "" };
         return Err(format!(
             "{} already reported the action at {}{how}; it can be reported only once",
-            maint_core::text::sanitize(&command.by),
+            sanitize(&command.by),
             command.at
         ));
     }
@@ -251,7 +260,7 @@ fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
         _ if accept => Err(only_held),
         Phase::Pending => Ok("the run ends Cancelled, and the node was not changed"),
         phase if is_before_commit(phase) => Ok("the run rolls back and ends Cancelled"),
-        _ => Ok("nothing changes: the run is already committed, and the node will still be verified"),
+        _ => Ok("the run is NOT cancelled: it is already committed and continues until the node is verified"),
     }
 }
 
@@ -341,7 +350,7 @@ mod tests {
         check(
             "committed",
             cancel_effect(&record("Returning"), false),
-            Ok("nothing changes: the run is already committed"),
+            Ok("the run is NOT cancelled: it is already committed and continues"),
         );
         check("before commit", cancel_effect(&record("Acting"), false), Ok("the run rolls back"));
         check("not held", resume_effect(&record("Draining"), false), Err("the run is Draining: only a Held run"));

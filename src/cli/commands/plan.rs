@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Args;
 use maint_core::api::Trigger;
 use maint_core::config::Scope;
-use maint_core::facts::{Facts, Observation};
+use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
 use maint_core::preview::{self, Input as Question};
 
@@ -143,9 +143,5 @@ fn unknown_pending_scope(unknown: &str) -> Failure {
 
 /// The node of the leader's pod. It affects only the order of requests, so failures are ignored.
 async fn leader(common: &Common, facts: &Facts) -> Option<String> {
-    let session = Session::open(common).await.ok()?;
-    let Observation::Known { value: lease, .. } = session.lease().await else { return None };
-    // The identity is the pod name, `_` and a random suffix.
-    let (pod, _) = lease.holder.rsplit_once('_')?;
-    facts.own_pods.good().find(|own| own.metadata.name == pod)?.node_name.clone()
+    Session::open(common).await.ok()?.leader_node(facts).await
 }

@@ -1,21 +1,49 @@
 //! `maint reboot NODE`: requests a reboot and watches it until the node is verified. The leader does the work.
 
-use clap::Args;
+mod batch;
+mod roll;
+mod tonight;
+
+use clap::{ArgGroup, Args};
 use maint_core::api::Action;
 use maint_core::api::record::MaintenanceSpec;
-use maint_core::config::{Scope, Settings};
+use maint_core::config::{PodSelection, Scope, Settings};
 
 use crate::cli::action::choose_action;
-use crate::cli::cluster::{Session, name_of};
+use crate::cli::cluster::Session;
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::RunDocument;
-use crate::cli::request::{RequestArgs, open_and_validate};
+use crate::cli::request::{RequestArgs, create, load_target, open_and_validate};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
+
+/// Shown below `maint reboot --help`.
+const HELP: &str = "\
+Examples:
+  maint reboot worker2                    reboot it now and watch the run
+  maint reboot worker2 --tonight          queue it for the next window and return
+  maint reboot -l role=db --dry-run       show the order and the verdict of each node
+  maint reboot --all                      reboot every node, one after another
+
+Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. The first run that
+does not succeed stops the rest and sets the exit code. After Ctrl-C the current run continues, and no other starts.";
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]
+#[command(after_help = HELP, group(ArgGroup::new("targets").required(true).args(["nodes", "selector", "all"])))]
 pub struct Reboot {
+    /// Names of the nodes
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Reboot the nodes with these labels, such as role=db,zone!=a
+    #[arg(short = 'l', long, value_name = "SELECTOR")]
+    selector: Option<PodSelection>,
+    /// Reboot every node
+    #[arg(long)]
+    all: bool,
+    /// Queue an unattended request for the next window and return
+    #[arg(long, conflicts_with_all = ["wait", "overrides"])]
+    tonight: bool,
     #[command(flatten)]
     ask: RequestArgs,
     /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: the
@@ -25,7 +53,7 @@ pub struct Reboot {
     /// Kind of maintenance; must be a scope that reboots
     #[arg(long, value_name = "NAME", default_value = Scope::DEFAULT)]
     scope: String,
-    /// Print the name of the run and exit without watching it
+    /// Print the name of the run and exit without watching it (one node only)
     #[arg(long)]
     detach: bool,
 }
@@ -43,7 +71,25 @@ impl Reboot {
     /// Builds the spec and resolves its scope. The action stays empty without `--action`.
     pub fn build_spec(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = self.scope(settings)?;
-        Ok((self.ask.build_spec(settings, &scope, self.action, false)?, scope))
+        if self.selector.as_ref().is_some_and(PodSelection::is_empty) {
+            return Err(Failure::usage("--selector is empty; use --all to reboot every node"));
+        }
+        if self.tonight && self.action == Some(Action::External) {
+            return Err(Failure::usage("--tonight needs action kured or pod, because the run is unattended"));
+        }
+        if self.detach && !self.tonight && self.only_node().is_none() {
+            return Err(Failure::usage(
+                "--detach needs a single node, because this command requests each run after the previous one\n  \
+                 hint: use --tonight to leave several nodes to the service",
+            ));
+        }
+        let node = self.only_node().unwrap_or_default();
+        Ok((self.ask.build_spec(node, settings, &scope, self.action, false)?, scope))
+    }
+
+    /// The node, if exactly one is named.
+    fn only_node(&self) -> Option<&str> {
+        if let [node] = self.nodes.as_slice() { Some(node) } else { None }
     }
 
     /// Runs the subcommand in an existing session.
@@ -55,8 +101,11 @@ impl Reboot {
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
-        let (node, pending) = self.ask.load_target(session).await?;
-        let action = Box::pin(choose_action(session, self.action, &node, &pending)).await?;
+        if self.tonight || self.only_node().is_none() {
+            return Box::pin(batch::run(self, session, common, (spec, scope), interrupts)).await;
+        }
+        let (node, pending) = load_target(session, &spec.node_name).await?;
+        let action = Box::pin(choose_action(session, None, self.action, &node, &pending)).await?;
         spec.action = action.action.map(Into::into).unwrap_or_default();
         if let Some(exit) =
             Box::pin(self.ask.confirm_request(session, common, (&spec, scope, action), &pending)).await?
@@ -66,8 +115,8 @@ impl Reboot {
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         let by = spec.requested_by.clone();
-        let record = self.ask.create(session, &spec, &node, &pending).await?;
-        let name = name_of(&record);
+        let record = create(session, &spec, &node, &pending).await?;
+        let name = record.name().to_owned();
         if self.detach {
             match common.output {
                 Output::Text => terminal::stdout(&format!("{name}\n"))?,

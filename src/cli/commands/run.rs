@@ -15,15 +15,17 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 
 use crate::cli::claim::{Claim, evaluate_claim};
-use crate::cli::cluster::{Session, name_of};
+use crate::cli::cluster::Session;
 use crate::cli::follow::{PollResult, WatchEnd, Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::request::{RequestArgs, open_and_validate};
+use crate::cli::request::{RequestArgs, create, load_target, open_and_validate};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `run`.
 #[derive(Debug, Args)]
 pub struct Run {
+    /// Name of the node
+    node: String,
     #[command(flatten)]
     ask: RequestArgs,
     /// Kind of maintenance: service-restart, reboot, power-off, or a configured scope
@@ -58,7 +60,7 @@ impl Run {
     /// Builds the spec and resolves its scope.
     pub fn build_spec(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = Scope::find(settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
-        let spec = self.ask.build_spec(settings, &scope, Some(Action::External), true)?;
+        let spec = self.ask.build_spec(&self.node, settings, &scope, Some(Action::External), true)?;
         self.find_command()?;
         Ok((spec, scope))
     }
@@ -72,7 +74,7 @@ impl Run {
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
-        let (node, pending) = self.ask.load_target(session).await?;
+        let (node, pending) = load_target(session, &self.node).await?;
         let action =
             ActionChoice { action: Some(Action::External), reason: "your command runs on this machine".into() };
         if let Some(exit) =
@@ -84,8 +86,8 @@ impl Run {
         let interrupts = interrupts()?;
         // A unique name, so that two processes of the same user cannot confuse their claims.
         let by = format!("{} (maint run {})", spec.requested_by, session.rng.suffix(8));
-        let record = self.ask.create(session, &spec, &node, &pending).await?;
-        let name = name_of(&record);
+        let record = create(session, &spec, &node, &pending).await?;
+        let name = record.name().to_owned();
         terminal::stderr(&format!("requested {name}; the command runs once the node is cordoned or drained\n"))?;
         let mut watcher = Watcher::for_new(session, &record, interrupts);
         let done = match claim(&mut watcher, &name, &by).await? {

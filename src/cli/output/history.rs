@@ -55,7 +55,7 @@ impl History {
     pub fn new(records: &[Maintenance], node: Option<&str>, limit: usize, now: Timestamp) -> Self {
         let mut expected: Vec<&Maintenance> =
             records.iter().filter(|record| node.is_none_or(|node| record.spec.node_name == node)).collect();
-        expected.sort_by_key(|record| (std::cmp::Reverse(created(record)), record.metadata.name.clone()));
+        expected.sort_by_key(|record| (std::cmp::Reverse(record.created()), record.metadata.name.clone()));
         let left_out = expected.len().saturating_sub(limit);
         Self {
             api_version: names::OUTPUT_API_VERSION,
@@ -67,17 +67,13 @@ impl History {
     }
 }
 
-fn created(record: &Maintenance) -> Option<Timestamp> {
-    record.metadata.creation_timestamp.as_ref().map(|time| time.0)
-}
-
 impl HistoryEntry {
     fn of(record: &Maintenance) -> Self {
         let phase = record.phase();
         let status = record.status.as_ref();
         // The run ended when it entered its terminal phase.
         let ended = status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
-        let seconds = match (ended.filter(|_| phase.is_terminal()), created(record)) {
+        let seconds = match (ended.filter(|_| phase.is_terminal()), record.created()) {
             (Some(ended), Some(created)) => Some(ended.duration_since(created).as_secs().max(0)),
             _ => None,
         };
@@ -85,7 +81,7 @@ impl HistoryEntry {
             name: record.metadata.name.clone().unwrap_or_default(),
             node: record.spec.node_name.clone(),
             scope: record.spec.scope.clone(),
-            created: created(record),
+            created: record.created(),
             phase: phase.into(),
             outcome: status.map(|status| status.outcome.clone()).unwrap_or_default(),
             seconds,

@@ -125,6 +125,9 @@ pub struct RunRow {
     pub since: Option<Timestamp>,
     /// The deadline of the current step.
     pub deadline: Option<Timestamp>,
+    /// Who or what requested the reboot and why; `None` for kured's requests and manual runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
     /// The status message.
     pub message: String,
     /// The blocking findings, worst first, in the format of `maint check`.
@@ -235,6 +238,7 @@ fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
         node: record.spec.node_name.clone(),
         phase: record.phase().into(),
         place: places.iter().find(|(name, _)| record.metadata.name.as_deref() == Some(*name)).map(|(_, place)| *place),
+        request: record.spec.own_request(),
         passed_over: context::is_skipped(record),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),

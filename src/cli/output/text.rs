@@ -1,6 +1,6 @@
 //! Text output of `maint check`: the verdict, the findings, and the commands that explain them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
@@ -286,6 +286,17 @@ pub(super) fn push(text: &mut String, line: &str) {
     text.extend(line.starts_with('\n').then_some('\n'));
     text.push_str(&terminal::one_line(line.strip_prefix('\n').unwrap_or(line)));
     text.push('\n');
+}
+
+/// Appends one line for each distinct request, with its nodes.
+pub(super) fn push_requests<'a>(text: &mut String, requests: impl Iterator<Item = (&'a str, &'a str)>) {
+    let mut nodes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (node, request) in requests {
+        nodes.entry(request).or_default().insert(node);
+    }
+    for (request, nodes) in nodes {
+        push(text, &sanitize(&format!("  {} requested by {request}", list(nodes, 5))));
+    }
 }
 
 #[cfg(test)]

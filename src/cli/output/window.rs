@@ -84,6 +84,13 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     }
     runs(&mut text, status);
     skipped(&mut text, status, now);
+    let runs = status.runs.iter().map(|run| (&run.node, &run.request));
+    let all = runs.chain(status.skipped.iter().map(|one| (&one.node, &one.request)));
+    let mut requests = String::new();
+    super::text::push_requests(&mut requests, all.filter_map(|(node, by)| Some((node.as_str(), by.as_deref()?))));
+    if !requests.is_empty() {
+        let _ = write!(text, "\nrequests\n{requests}");
+    }
     if !status.next_window_at.is_empty() {
         let _ = writeln!(text, "\nnext window: {}", sanitize(status.next_window_at.as_str()));
     }
@@ -168,6 +175,7 @@ mod tests {
             runs: vec![ReportedRun {
                 record: "worker2-1".into(),
                 node: "worker2".into(),
+                request: None,
                 phase: "Held".into(),
                 outcome: "KubeletUnreachable".into(),
                 message: "worker1 -> worker2 is broken\u{1b}[31m".into(),
@@ -178,6 +186,7 @@ mod tests {
             skipped: vec![SkippedNode {
                 record: "worker3-1".into(),
                 node: "worker3".into(),
+                request: None,
                 asked_at: "2026-11-30T00:30:00Z".into(),
                 gate: "longhorn-volumes".into(),
                 reason: "LonghornRebuilding".into(),

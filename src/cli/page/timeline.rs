@@ -9,7 +9,6 @@ use maint_core::windows::local;
 use serde::Serialize;
 
 use super::view::{BUSY, Listing};
-use crate::cli::cluster::name_of;
 
 /// Runs that started this long before the latest one belong to the same night.
 const NIGHT: SignedDuration = SignedDuration::from_hours(12);
@@ -89,7 +88,7 @@ impl Timeline {
             events.items.reverse();
             let outcome = record.status.as_ref().map_or("", |status| status.outcome.as_str());
             Lane {
-                name: name_of(record),
+                name: record.name().to_owned(),
                 node: record.spec.node_name.clone(),
                 status: match record.phase() {
                     phase if phase.is_in_flight() && phase != Phase::Held => BUSY,

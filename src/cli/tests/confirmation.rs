@@ -49,7 +49,12 @@ async fn cancel_reports_what_the_leader_did() {
             false,
         ),
         (true, vec![with("BackingOut", &open)], "confirmed by the leader: the run is rolling back", true),
-        (true, vec![with("Returning", &json!({"heardCancel": {"by": "anna", "at": AT}}))], "too late", false),
+        (
+            true,
+            vec![with("Returning", &json!({"heardCancel": {"by": "anna", "at": AT}}))],
+            "NOT cancelled: the run is already committed (Returning) and continues",
+            false,
+        ),
         (true, vec![draining()], "recorded, but not confirmed: the leader did not respond within 15s", false),
         (
             false,

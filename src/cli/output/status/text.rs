@@ -9,7 +9,7 @@ use maint_core::text::{duration, list, sanitize};
 use super::super::health::problems;
 use super::super::style::Style;
 use super::super::table::table;
-use super::super::text::{format_ago, push, push_finding};
+use super::super::text::{format_ago, push, push_finding, push_requests};
 use super::{Leader, NodeRow, RunRow, StatusReport, context};
 
 /// The most node names in one line.
@@ -42,6 +42,8 @@ pub fn status(report: &StatusReport, style: Style) -> String {
     if !report.runs.is_empty() {
         text.push('\n');
         text.push_str(&run_table(report));
+        let requests = report.runs.iter().filter_map(|run| Some((run.node.as_str(), run.request.as_deref()?)));
+        push_requests(&mut text, requests);
         push_blockers(&mut text, report, style);
     }
     text

@@ -1,0 +1,171 @@
+//! `maint reboot` for several nodes, or for a window: selects and orders the nodes, and asks for one confirmation.
+
+use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::{Phase, SourceId, UnknownName};
+use maint_core::config::{Scope, Settings};
+use maint_core::facts::{Facts, Item, Node};
+use maint_core::preview::{self, ActionChoice, StartTime};
+use maint_core::requests::sort_for_roll;
+use maint_core::text::{count, sanitize};
+
+use super::{Reboot, roll, tonight};
+use crate::cli::action::choose_action;
+use crate::cli::cluster::{Session, name_and_phase, node_items};
+use crate::cli::interrupt::Interrupts;
+use crate::cli::output::{self, Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
+use crate::cli::request::{confirm, in_progress};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
+
+/// What the order, the actions and the start times depend on.
+const SOURCES: &[SourceId] = &[
+    SourceId::Nodes,
+    SourceId::DaemonSets,
+    SourceId::OwnPods,
+    SourceId::Maintenances,
+    SourceId::Leases,
+    SourceId::ConfigMaps,
+];
+
+/// A node to reboot.
+pub(super) struct Target {
+    pub(super) node: Node,
+    /// Its pending Maintenances.
+    pub(super) pending: Vec<Maintenance>,
+    pub(super) spec: MaintenanceSpec,
+    pub(super) action: ActionChoice,
+    /// With `--tonight`: when it can start.
+    pub(super) begins: Option<StartTime>,
+}
+
+impl Target {
+    pub(super) fn row(&self, result: RebootResult, run: Option<&str>, message: impl Into<String>) -> RebootRow {
+        RebootRow {
+            node: self.spec.node_name.clone(),
+            action: self.action.action,
+            result,
+            run: run.map(str::to_owned),
+            verdict: None,
+            begins: self.begins.clone(),
+            message: message.into(),
+        }
+    }
+}
+
+/// Runs the subcommand. Nothing is requested unless every node has an action and no run in progress.
+pub(super) async fn run(
+    args: &Reboot,
+    session: &Session,
+    common: &Common,
+    (spec, scope): (MaintenanceSpec, &Scope),
+    interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
+) -> anyhow::Result<Exit> {
+    let facts = session.facts(SOURCES).await;
+    let mut nodes = select(args, &facts)?;
+    sort_for_roll(&mut nodes, session.leader_node(&facts).await.as_deref());
+    let active = session.list(false).await?;
+    let named = args.action.or(session.leader_settings().requests.action.filter(|_| args.tonight));
+    let mut targets = Vec::with_capacity(nodes.len());
+    for node in nodes {
+        let name = &node.metadata.name;
+        let of_node = active.iter().filter(|record| record.spec.node_name == *name && !record.phase().is_terminal());
+        let pending: Vec<Maintenance> = of_node.cloned().collect();
+        if let Some(running) = pending.iter().find(|record| record.phase() != Phase::Pending) {
+            return Err(in_progress(running));
+        }
+        let action = Box::pin(choose_action(session, Some(&facts), named, node, &pending)).await?;
+        let chosen = action.action.map(Into::into).unwrap_or_default();
+        let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, ..spec.clone() };
+        let mut target = Target { node: node.clone(), pending, spec, action, begins: None };
+        if args.tonight {
+            tonight::prepare(session, &facts, scope, &mut target)?;
+        }
+        targets.push(target);
+    }
+    drop(facts);
+    if args.ask.dry_run {
+        let report = Box::pin(dry_run(session, scope, &targets)).await;
+        print(common, &report)?;
+        return Ok(report.verdict().map_or(Exit::Success, Exit::from));
+    }
+    if !args.ask.yes {
+        let (expected, what) = match targets.as_slice() {
+            [one] => (one.spec.node_name.clone(), "the node name"),
+            all => (all.len().to_string(), "the number of nodes"),
+        };
+        confirm(&prompt(&session.cluster(), &spec, &targets, what), &expected, "the answer does not match")?;
+    }
+    if args.tonight {
+        return Box::pin(tonight::queue(session, common, &targets)).await;
+    }
+    // Install the handlers only now, so that Ctrl-C at the prompt exits.
+    Box::pin(roll::run(session, common, &targets, interrupts()?)).await
+}
+
+/// The nodes that the arguments name or select, each once.
+fn select<'a>(args: &Reboot, facts: &'a Facts) -> anyhow::Result<Vec<&'a Node>> {
+    let is_named = |name: &str| args.nodes.iter().any(|named| named == name);
+    for item in node_items(facts)? {
+        // Its labels are unknown, so it may be one of the selected nodes.
+        if let Item::Malformed(bad) = item
+            && (args.nodes.is_empty() || bad.object.strip_prefix("Node ").is_some_and(is_named))
+        {
+            return Err(Failure { exit: Exit::Unknown, text: bad.to_string() }.into());
+        }
+    }
+    let names = || facts.nodes.good().map(|node| node.metadata.name.clone());
+    if let Some(unknown) = args.nodes.iter().find(|named| !names().any(|name| name == **named)) {
+        return Err(Failure::usage(UnknownName::new("node", unknown, names().collect()).to_string()).into());
+    }
+    let is_selected = |node: &&Node| match &args.selector {
+        Some(selection) => selection.selector().matches(&node.metadata.labels),
+        None => args.all || is_named(&node.metadata.name),
+    };
+    let nodes: Vec<&Node> = facts.nodes.good().filter(is_selected).collect();
+    if nodes.is_empty() {
+        return Err(Failure::usage("no node matches\n  hint: kubectl get nodes --show-labels").into());
+    }
+    Ok(nodes)
+}
+
+/// Evaluates each node on its own. With `--tonight`, windows, halts and holds are evaluated at its start time.
+async fn dry_run(session: &Session, scope: &Scope, targets: &[Target]) -> RebootReport {
+    let settings: &Settings = session.leader_settings();
+    let mut rows = Vec::with_capacity(targets.len());
+    for target in targets {
+        let facts = session.facts_about(&target.spec.node_name, preview::sources(settings), true).await;
+        let (now, at) = (session.clock.now(), target.begins.as_ref().and_then(|begins| begins.at));
+        let input =
+            preview::Input { facts: &facts, settings, leader: None, scope: None, manual: at.is_none(), now, at };
+        let preview = preview::request(&input, &target.spec, scope, target.action.clone());
+        let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
+        let head = PlanHeader::new(now, now, at, origin, &[]);
+        let plan = PlanReport::new(head, preview, String::new(), settings.expected_duration_seconds);
+        let starts = target.begins.as_ref().map(|begins| format!("; starts {}", begins.message)).unwrap_or_default();
+        let row = target.row(RebootResult::Planned, None, format!("{}{starts}", plan.message));
+        rows.push(RebootRow { verdict: Some(plan.verdict), ..row });
+    }
+    RebootReport::new(rows, session.now())
+}
+
+fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str) -> String {
+    let mut lines = vec![format!("cluster   {cluster}"), format!("scope     {}", spec.scope)];
+    lines.push(match targets.first().and_then(|target| target.begins.as_ref()) {
+        Some(begins) => format!("starts    {}", begins.message),
+        None => "starts    now, one node after another; the first run that does not succeed stops the rest".to_owned(),
+    });
+    lines.extend(spec.overrides.iter().map(|one| format!("override  {}: {}", one.gate, one.reason)));
+    for target in targets {
+        let replaced = target.pending.iter().map(|record| format!(", replaces {}", name_and_phase(record)));
+        let (node, action) = (&target.spec.node_name, &target.spec.action);
+        lines.push(format!("node      {node}, action {action}{}", replaced.collect::<String>()));
+    }
+    let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
+    format!("Reboot of {}:\n  {list}\n\nType {what} to confirm: ", count(targets.len(), "node"))
+}
+
+pub(super) fn print(common: &Common, report: &RebootReport) -> anyhow::Result<()> {
+    match common.output {
+        Output::Text => Ok(terminal::stdout(&output::reboot(report, common.style()))?),
+        Output::Json => terminal::json(report),
+    }
+}

@@ -1,0 +1,98 @@
+//! `maint reboot --tonight`: queues unattended requests, which the leader starts in a window.
+
+use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::{GateId, RequestCause, Status, Trigger};
+use maint_core::config::{Mode, Scope};
+use maint_core::facts::Facts;
+use maint_core::preview::{self, Begin};
+use maint_core::text::{count, sanitize};
+
+use super::batch::{Target, print};
+use crate::cli::cluster::Session;
+use crate::cli::output::{RebootReport, RebootResult};
+use crate::cli::request::create;
+use crate::cli::{Common, Exit, Failure, terminal};
+
+/// Makes the request unattended and for the node's current boot, and finds its start time.
+/// Fails with exit code 3 if it could never start.
+pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &mut Target) -> anyhow::Result<()> {
+    let name = &target.node.metadata.name;
+    let never = |why: &str, hint: &str| {
+        let text = format!(
+            "nothing was requested, because a reboot of {name} would never start: {why}\n  hint: {hint}; to reboot \
+             now, omit --tonight"
+        );
+        Err(Failure { exit: Exit::Blocked, text }.into())
+    };
+    if target.node.boot_id.is_empty() {
+        return never("the node reports no boot ID", "check its kubelet");
+    }
+    target.spec = MaintenanceSpec {
+        trigger: Trigger::Unattended.into(),
+        cause: Some(RequestCause::User.into()),
+        boot_id: Some(target.node.boot_id.clone()),
+        start_timeout_seconds: None,
+        ..target.spec.clone()
+    };
+    if session.installation.published.is_none() && !session.installation.is_configured() {
+        let hint = "check the service with `maint status`, or pass its file with --config";
+        let text = format!("nothing was requested, because the leader's windows and mode are unknown\n  hint: {hint}");
+        return Err(Failure { exit: Exit::Unknown, text }.into());
+    }
+    let (settings, now) = (session.leader_settings(), session.clock.now());
+    if settings.mode == Mode::Observe {
+        return never("the mode is observe", "set mode = \"auto\" and a window");
+    }
+    let input = preview::Input { facts, settings, leader: None, scope: None, manual: false, now, at: None };
+    let preview = preview::request(&input, &target.spec, scope, target.action.clone());
+    let mut begins = preview.begins;
+    if begins.when == Begin::Never {
+        return never(begins.message.trim_start_matches("never automatically: "), "see `maint windows`");
+    }
+    // A halt or a hold does not end with the window.
+    if let Some(control) =
+        preview.findings.iter().find(|one| one.gate == GateId::Control && one.status == Status::Block)
+    {
+        begins.message = format!("{}; however, {}", begins.message, control.message);
+    }
+    target.begins = Some(begins);
+    Ok(())
+}
+
+/// Creates the requests. A node that already has the same one keeps it, and its place in the queue.
+pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]) -> anyhow::Result<Exit> {
+    let mut rows: Vec<_> = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
+    let mut result = Ok(Exit::Success);
+    for (target, row) in targets.iter().zip(&mut rows) {
+        let is_same = |record: &&Maintenance| MaintenanceSpec { approved: None, ..record.spec.clone() } == target.spec;
+        let created = match target.pending.iter().find(is_same) {
+            Some(record) => Ok(record.clone()),
+            None => create(session, &target.spec, &target.node, &target.pending).await,
+        };
+        let record = match created {
+            Ok(record) => record,
+            Err(error) => {
+                *row = target.row(RebootResult::Stopped, None, "the request failed");
+                result = Err(error);
+                break;
+            }
+        };
+        if record.spec.cause.is_none() {
+            terminal::stderr(&format!(
+                "warning: the CRD is outdated and dropped spec.cause, so {} may never start\n  hint: maint crds | \
+                 kubectl apply -f -\n",
+                sanitize(record.name())
+            ))?;
+        }
+        let starts = target.begins.as_ref().map(|begins| format!("starts {}", begins.message)).unwrap_or_default();
+        *row = target.row(RebootResult::Queued, Some(record.name()), starts);
+    }
+    print(common, &RebootReport::new(rows, session.now()))?;
+    let limit = session.leader_settings().max_nodes_per_window;
+    if usize::try_from(limit).is_ok_and(|limit| limit < targets.len()) {
+        let limit = count(limit, "node");
+        terminal::stderr(&format!("note: max_nodes_per_window allows {limit} in a window; the others wait\n"))?;
+    }
+    terminal::stderr("see: maint plan; cancel: maint cancel NODE\n")?;
+    result
+}

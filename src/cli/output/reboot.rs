@@ -1,0 +1,105 @@
+//! The result of `maint reboot` for several nodes or with `--tonight`.
+
+use jiff::Timestamp;
+use maint_core::api::{Action, Status, Verdict, names};
+use maint_core::preview::StartTime;
+use maint_core::text::{count, sanitize};
+use serde::Serialize;
+
+use super::style::Style;
+use super::table::table;
+
+maint_core::api::names! {
+    /// What became of one node.
+    RebootResult, "result", {
+        /// `--dry-run`: nothing was requested.
+        Planned = "planned",
+        /// A request waits for a window.
+        Queued = "queued",
+        /// The run succeeded.
+        Succeeded = "succeeded",
+        /// The node rebooted otherwise before its turn.
+        Skipped = "skipped",
+        /// The run did not succeed, or could not be requested.
+        Stopped = "stopped",
+        /// The run was requested, and its end was not observed.
+        Unfinished = "unfinished",
+        /// The command ended before the node's turn.
+        NotRequested = "not-requested",
+    }
+}
+
+/// The result. Changes within `maint.dev/v1` are additive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RebootReport {
+    /// [`names::OUTPUT_API_VERSION`]
+    pub api_version: &'static str,
+    /// `RebootReport`
+    pub kind: &'static str,
+    /// When this document was generated.
+    pub generated_at: Timestamp,
+    /// The nodes, in order.
+    pub nodes: Vec<RebootRow>,
+}
+
+/// One node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RebootRow {
+    /// The node.
+    pub node: String,
+    /// The action.
+    pub action: Option<Action>,
+    /// What became of it.
+    pub result: RebootResult,
+    /// The name of its Maintenance, if it has one.
+    pub run: Option<String>,
+    /// With `--dry-run`: whether the run could start and complete.
+    pub verdict: Option<Verdict>,
+    /// With `--tonight`: when the run can start.
+    pub begins: Option<StartTime>,
+    /// Details of the result.
+    pub message: String,
+}
+
+impl RebootReport {
+    /// Builds the report.
+    pub const fn new(nodes: Vec<RebootRow>, generated_at: Timestamp) -> Self {
+        Self { api_version: names::OUTPUT_API_VERSION, kind: "RebootReport", generated_at, nodes }
+    }
+
+    /// The worst verdict of a dry run.
+    pub fn verdict(&self) -> Option<Verdict> {
+        self.nodes.iter().filter_map(|row| row.verdict).max()
+    }
+
+    fn headline(&self) -> (Status, String) {
+        let with = |result| self.nodes.iter().filter(|row| row.result == result).count();
+        let (total, queued, skipped) = (self.nodes.len(), with(RebootResult::Queued), with(RebootResult::Skipped));
+        let (all, succeeded) = (count(total, "node"), with(RebootResult::Succeeded));
+        let others = if skipped == 0 { String::new() } else { format!(", {skipped} rebooted otherwise") };
+        match self.verdict() {
+            Some(Verdict::Clear) => (Status::Pass, format!("CLEAR: {all} would be rebooted; nothing was requested")),
+            Some(Verdict::Blocked) => (Status::Block, "BLOCKED: nothing was requested".to_owned()),
+            Some(Verdict::Unknown) => (Status::Unknown, "UNKNOWN: nothing was requested".to_owned()),
+            None if queued == total => (Status::Pass, format!("QUEUED {all}")),
+            None if queued > 0 => (Status::Block, format!("STOPPED: {queued} of {all} queued")),
+            None if succeeded + skipped == total => {
+                (Status::Pass, format!("DONE: {succeeded} of {all} rebooted and verified{others}"))
+            }
+            None => (Status::Block, format!("STOPPED: {succeeded} of {all} rebooted and verified{others}")),
+        }
+    }
+}
+
+/// Renders the report as text.
+pub fn reboot(report: &RebootReport, style: Style) -> String {
+    let (status, headline) = report.headline();
+    let mut rows = vec![["NODE", "ACTION", "RESULT", "RUN", "MESSAGE"].map(str::to_owned).to_vec()];
+    for row in &report.nodes {
+        let (action, run) = (row.action.map_or("-", Action::as_str), row.run.as_deref().unwrap_or("-"));
+        rows.push([row.node.as_str(), action, row.result.as_str(), run, row.message.as_str()].map(sanitize).to_vec());
+    }
+    format!("{} {}\n{}", style.mark(status), style.status(status, &headline), table(&rows))
+}

@@ -1,0 +1,83 @@
+//! Tests `maint reboot` for several nodes and with `--tonight`.
+
+use maint_core::config::Settings;
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, status};
+use super::{Exit, Interrupts, run_in};
+
+const AUTO: &str = "mode = 'auto'\n";
+const WINDOW: &str = "windows = [{ name = 'n', days = ['tue'], start = '02:00', duration = '3h', zone = 'UTC' }]\n";
+const POD: &str = "action.pod.enabled = true\n";
+
+async fn reboot(cluster: &Cluster, arguments: &[&str], settings: &str, interrupts: Interrupts) -> (Exit, String) {
+    let arguments = [&["reboot", "--yes", "--as", "anna"], arguments].concat();
+    run_in(cluster, &arguments, interrupts, Settings::parse(settings, "f").expect("settings")).await
+}
+
+/// A leader with which the run on worker1 ends in this phase, and every other succeeds.
+fn first_ends(phase: &'static str) -> Cluster {
+    Cluster::new().leader(move |record: &mut Value, _| {
+        record["status"] = status(if record["spec"]["nodeName"] == "worker1" { phase } else { "Succeeded" }, "");
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_roll_stops_at_the_first_run_that_does_not_succeed() {
+    let rows =
+        [("Succeeded", Exit::Success, 2), ("Failed", Exit::NeedsAttention, 1), ("Held", Exit::NeedsAttention, 1)];
+    for (phase, exit, runs) in rows {
+        for output in ["text", "json"] {
+            let cluster = first_ends(phase);
+            let result = reboot(&cluster, &["--all", "--action", "pod", "-o", output], "", Interrupts::none()).await;
+            assert_eq!((result, cluster.writes().len()), ((exit, String::new()), runs), "{phase}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_requested_after_an_interrupt_or_an_error() {
+    let rows: [(Cluster, &[&str], Interrupts, Exit); 7] = [
+        (Cluster::new(), &["--all"], Interrupts::one(), Exit::Interrupted),
+        (Cluster::new().record("busy", "Draining"), &["--all"], Interrupts::none(), Exit::Conflict),
+        (Cluster::new(), &["--all", "--detach"], Interrupts::none(), Exit::Usage),
+        (Cluster::new(), &["-l", "role=db"], Interrupts::none(), Exit::Usage),
+        (Cluster::new(), &["-l", ""], Interrupts::none(), Exit::Usage),
+        (Cluster::new(), &["worker1", "worker22"], Interrupts::none(), Exit::Usage),
+        (Cluster::new(), &["--all", "--dry-run"], Interrupts::none(), Exit::Unknown),
+    ];
+    for (cluster, arguments, interrupts, exit) in rows {
+        let result = reboot(&cluster, &[arguments, &["--action", "pod"]].concat(), "", interrupts).await;
+        assert!(result.0 == exit && cluster.writes().is_empty(), "{arguments:?}: {result:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn tonight_refuses_what_can_never_start() {
+    let rows = [
+        (format!("{WINDOW}{POD}"), Exit::Blocked, "would never start: the mode is observe"),
+        (format!("{AUTO}{POD}"), Exit::Blocked, "would never start: no window is configured"),
+        (format!("{AUTO}{WINDOW}"), Exit::Usage, "no action can reboot worker2"),
+    ];
+    for (settings, exit, part) in rows {
+        let cluster = Cluster::new();
+        let (found, text) = reboot(&cluster, &["worker2", "--tonight"], &settings, Interrupts::none()).await;
+        assert!(found == exit && text.contains(part), "{text}");
+        assert!(cluster.writes().iter().all(|write| write.ends_with("/pods")), "{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn tonight_takes_over_kureds_request_once() {
+    let query = r#"{"at":"2026-11-30T00:59:00Z","answer":"no","epoch":0,"source":"kured"}"#;
+    let cluster = Cluster::new().gated_kured(&[]).kured_request("w", query);
+    for _ in 0..2 {
+        let result = reboot(&cluster, &["worker2", "--tonight"], &format!("{AUTO}{WINDOW}"), Interrupts::none()).await;
+        assert_eq!(result, (Exit::Success, String::new()));
+    }
+    assert_eq!(cluster.writes(), ["PATCH w supersededBy", "POST "]);
+    let created = cluster.created(&["w"]);
+    let spec = ["trigger", "cause", "action", "bootID", "startTimeoutSeconds"].map(|field| &created["spec"][field]);
+    assert_eq!(json!(spec), json!(["unattended", "user", "kured", "b1", null]));
+    assert_eq!(created["metadata"]["annotations"]["maint.dev/asked"], query);
+}

@@ -1,0 +1,33 @@
+//! Tests `maint reboot --tonight` and `--all` on the demo cluster.
+
+use serde_json::Value;
+
+use crate::demo::serve;
+use crate::support::maint;
+
+#[test]
+fn requests_are_queued_shown_and_cancelled() {
+    let (_served, kubeconfig, _) = serve("smooth");
+    let run = |arguments: &[&str]| maint(&[arguments, &["--kubeconfig", &kubeconfig]].concat());
+    let rows: &[(&[&str], i32, &str)] = &[
+        (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
+        (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
+        (&["reboot", "--all"], 2, "use --yes"),
+        (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
+        (&["status"], 0, "IDLE"),
+        (&["reboot", "n1", "--tonight", "-y", "--as", "anna", "--reason", "new disk"], 0, "QUEUED 1 node"),
+        (&["status"], 0, "n1 requested by anna: new disk"),
+        (&["plan"], 3, "unattended, by anna: new disk"),
+        (&["plan", "n1"], 3, "requested by anna: new disk"),
+        (&["cancel", "n1"], 0, "the run ended Cancelled"),
+    ];
+    for (arguments, code, part) in rows {
+        let run = run(arguments);
+        assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
+    }
+    let queued = run(&["reboot", "-l", "kubernetes.io/hostname!=n1", "--tonight", "-y", "-o", "json"]);
+    let document: Value = serde_json::from_str(&queued.stdout).unwrap_or_else(|_| panic!("{queued}"));
+    let nodes = document["nodes"].as_array().expect("nodes");
+    assert_eq!((queued.code, nodes.len()), (0, 2), "{queued}");
+    assert!(nodes.iter().all(|node| node["result"] == "queued" && node["begins"]["when"] == "window"), "{queued}");
+}
