@@ -15,6 +15,7 @@ mod matrix;
 mod monitor;
 mod notify;
 mod parse;
+mod pools;
 mod requests;
 mod retention;
 mod rules;
@@ -41,6 +42,7 @@ pub use matrix::MatrixSettings;
 pub use monitor::MonitorSettings;
 pub use notify::{Notify, ReceiverKind, ReceiverSettings, SecretSource, Severity};
 pub use parse::{ConfigError, ConfigErrors};
+pub use pools::{NodeLimit, Pool};
 pub use requests::RequestSettings;
 pub use retention::Retention;
 pub use run::{RunSettings, WhenHealed};
@@ -72,6 +74,9 @@ pub struct Settings {
     pub windows: Vec<Window>,
     /// Limits on unavailable nodes.
     pub limits: Limits,
+    /// Groups of nodes with their own windows and limits.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<Pool>,
     /// The location and required availability of cluster DNS.
     pub coredns: CoreDns,
     /// Longhorn.
@@ -137,6 +142,7 @@ impl Default for Settings {
             max_nodes_per_window: 1,
             windows: Vec::new(),
             limits: Limits::default(),
+            pools: Vec::new(),
             coredns: CoreDns::default(),
             longhorn: Longhorn::default(),
             attachments: Attachments::default(),

@@ -18,6 +18,7 @@ pub mod drain;
 pub mod dump;
 pub mod election;
 pub mod facts;
+pub mod fleet;
 pub mod gates;
 pub mod health;
 pub mod init;

@@ -190,6 +190,9 @@ pub struct MaintenanceStatus {
     /// The timeouts. Fixed when the run starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<Limits>,
+    /// The node's pool, if it has one. Fixed when the run starts.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub pool: String,
     /// The window in which an unattended run started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowRecord>,
@@ -352,6 +355,9 @@ pub struct NodeRecord {
     /// `namespace/name` of the static pods that were Ready at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub static_pods: Vec<String>,
+    /// The number of the node's pods in each workload, budget and database at the start. Set only if runs may overlap.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub members: std::collections::BTreeMap<String, i64>,
 }
 
 /// A controller and its Ready pods before the drain.

@@ -6,6 +6,7 @@ mod drain;
 mod kured;
 mod matrix;
 mod notify;
+mod pools;
 mod requests;
 mod windows;
 mod workloads;
@@ -44,6 +45,18 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         help: "with 0, no run could start; use `maint halt` to stop all runs",
         check: |s| at_least(&["limits", "max_unavailable"], s.limits.max_unavailable.into(), 1),
+    },
+    Rule { help: "each pool needs a unique kebab-case name", check: pools::names },
+    Rule {
+        help: "a node belongs to the first pool that selects it; put the narrower pool first",
+        check: pools::selectors,
+    },
+    Rule { help: "use the names under [[windows]], or remove the key to use all windows", check: pools::windows },
+    Rule { help: "use a number of nodes; `max_unavailable` also takes a share, such as \"10%\"", check: pools::limits },
+    Rule { help: "the value is in seconds; 0 disables the soak", check: pools::soak },
+    Rule {
+        help: "use a node label such as topology.kubernetes.io/zone, or \"\" to ignore zones",
+        check: pools::zone_labels,
     },
     Rule {
         help: "a kubelet renews its Lease every 10s, so healthy nodes would appear stale with a limit below two \

@@ -1,12 +1,12 @@
 //! The fields of Maintenances and MaintenanceReports that gates read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, Request, TriState};
-use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Strategy, Trigger, Verdict, names};
+use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, names};
 
 /// A Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +33,10 @@ pub struct Maintenance {
     pub strategy: Option<Lenient<Strategy>>,
     /// Whether gates block the run (`status.blockedSince` is set), as opposed to it waiting for its turn.
     pub blocked: bool,
+    /// For a pending run, the reasons of the findings that block it.
+    pub blockers: Vec<String>,
+    /// `status.node.members` of a run in flight: the number of its node's pods in each group.
+    pub members: BTreeMap<String, i64>,
     /// `status.outcome`: why the run ended or is waiting. Empty if unset.
     pub outcome: String,
     /// `status.stepStartedAt`: when the current phase started.
@@ -52,6 +56,17 @@ fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Time
     let object = finding.objects("evidence").ok()?.first()?.str("object").ok()?;
     let key = (finding.str("gate").ok()?.to_owned(), finding.str("reason").ok()?.to_owned(), object.to_owned());
     Some((key, finding.optional_time("since").ok()??))
+}
+
+/// Reads the reason of a stored finding that blocks.
+fn blocker(finding: &Fields<'_>) -> Option<String> {
+    let blocks = matches!(finding.str("status").ok()?.parse(), Ok(Status::Block | Status::Unknown));
+    blocks.then_some(finding.str("reason").ok()?.to_owned())
+}
+
+/// Reads `node.members` of a status.
+fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
+    status.optional_object("node")?.map_or(Ok(BTreeMap::new()), |node| node.integer_map("members"))
 }
 
 impl Maintenance {
@@ -84,6 +99,7 @@ impl Source for Maintenance {
         let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
         let time = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_time(key));
         let waiting = status.as_ref().filter(|_| phase == Some("Pending"));
+        let unfinished = status.as_ref().filter(|_| !matches!(phase, Some("Succeeded" | "Failed" | "Cancelled")));
         let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
         let workloads = status.as_ref().map_or(Ok(Vec::new()), |status| status.objects("workloads"))?;
         // No gate reads the conditions, so invalid ones do not make the run unreadable.
@@ -99,6 +115,8 @@ impl Source for Maintenance {
             action: spec.optional_str("action")?.unwrap_or_default().into(),
             strategy: spec.optional_str("strategy")?.map(Lenient::from),
             blocked: time("blockedSince")?.is_some(),
+            blockers: findings.iter().filter_map(blocker).collect(),
+            members: unfinished.map_or(Ok(BTreeMap::new()), members)?,
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,

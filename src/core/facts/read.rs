@@ -185,6 +185,12 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
+    /// Reads a map of integers. An unset map is empty.
+    pub fn integer_map(&self, key: &str) -> Result<BTreeMap<String, i64>, Malformed> {
+        let Some(map) = self.optional_object(key)? else { return Ok(BTreeMap::new()) };
+        map.map.keys().map(|name| Ok((name.clone(), map.i64(name)?))).collect()
+    }
+
     /// The members of this object, which must all be objects, in key order.
     pub fn all_members(&self) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
         let one = |(name, value): (&'a String, &'a Value)| Ok((name.as_str(), self.child(self.path_of(name), value)?));

@@ -1,0 +1,64 @@
+//! Validation rules for `[[pools]]`.
+
+use super::super::{NodeLimit, PodSelection, Pool, Settings};
+use super::{MAX_TIMEOUT, Violations, is_dns_label, path};
+
+/// Applies `problem` to every pool and reports the results under `key`.
+fn check_pools(s: &Settings, key: &str, problem: impl Fn(&[Pool], &Pool) -> Option<String>) -> Violations {
+    let violation = |(index, pool): (usize, &Pool)| {
+        Some((path(&["pools", &index.to_string(), key]), problem(&s.pools[..index], pool)?))
+    };
+    s.pools.iter().enumerate().filter_map(violation).collect()
+}
+
+pub(super) fn names(s: &Settings) -> Violations {
+    check_pools(s, "name", |earlier, Pool { name, .. }| {
+        if !is_dns_label(name) {
+            return Some(format!("is `{name}`, which is not a kebab-case name of up to 63 characters"));
+        }
+        earlier.iter().any(|other| other.name == *name).then(|| format!("is `{name}`, which another pool already uses"))
+    })
+}
+
+pub(super) fn selectors(s: &Settings) -> Violations {
+    check_pools(s, "name", |earlier, pool| {
+        let covers = |other: &&Pool| other.selector.is_empty() || other.selector.selector() == pool.selector.selector();
+        let first = earlier.iter().find(covers)?;
+        Some(format!("is `{}`, a pool that stays empty because pool `{}` selects its nodes", pool.name, first.name))
+    })
+}
+
+pub(super) fn windows(s: &Settings) -> Violations {
+    check_pools(s, "windows", |_, pool| {
+        let unknown = pool.windows.iter().find(|name| s.windows.iter().all(|window| window.name != **name))?;
+        Some(format!("contains `{unknown}`, which is not the name of a window"))
+    })
+}
+
+pub(super) fn limits(s: &Settings) -> Violations {
+    let mut violations = check_pools(s, "max_unavailable", |_, pool| match pool.max_unavailable {
+        NodeLimit::Count(1..) | NodeLimit::Percent(1..=100) => None,
+        NodeLimit::Count(_) => Some("is 0, expected at least 1".to_owned()),
+        NodeLimit::Percent(percent) => Some(format!("is {percent}%, expected 1% to 100%")),
+    });
+    violations.extend(check_pools(s, "max_nodes_per_window", |_, pool| {
+        (pool.max_nodes_per_window == Some(0)).then(|| "is 0, expected at least 1".to_owned())
+    }));
+    violations
+}
+
+pub(super) fn soak(s: &Settings) -> Violations {
+    check_pools(s, "soak_seconds", |_, Pool { soak_seconds, .. }| {
+        (!(0..=MAX_TIMEOUT).contains(soak_seconds)).then(|| format!("is {soak_seconds}, expected 0 to {MAX_TIMEOUT}"))
+    })
+}
+
+pub(super) fn zone_labels(s: &Settings) -> Violations {
+    check_pools(s, "zone_label", |_, Pool { zone_label, .. }| {
+        // A label key alone is a valid selector.
+        let is_key = zone_label.parse::<PodSelection>().is_ok_and(|parsed| {
+            parsed.selector().expressions.iter().all(|(key, ..)| key == zone_label) && zone_label.trim() == zone_label
+        });
+        (!is_key).then(|| format!("is `{zone_label}`, which is not a label key"))
+    })
+}

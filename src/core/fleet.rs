@@ -1,0 +1,228 @@
+//! The rules for runs in parallel: pools, their limits, zones, and which nodes may be down together.
+//!
+//! - A node belongs to the first pool that selects it. A pool's limit counts its own nodes and all servers. A node
+//!   without a pool has `limits.max_unavailable`, which counts every node.
+//! - A *server* is a control-plane node or an etcd member. Its run is alone in the cluster.
+//! - Runs in pools share one zone, and do not overlap with runs of nodes that have no pool ([`Separation`]).
+//! - Two runs never share what cannot lose both nodes ([`Quorums`]).
+//! - kured's `--concurrency` limits all runs together ([`kured_concurrency`]).
+//! - In each window occurrence, a pool's first run must succeed and soak before the next starts. Every node keeps its
+//!   slot while it soaks.
+//! - Requests start stage by stage ([`Stage`]).
+//!
+//! A run is *active* while it is in flight and not Held. A Held run counts as an unavailable node, like any failure, but
+//! it reserves neither its zone nor the cluster.
+
+mod order;
+mod quorums;
+#[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::api::{Phase, after};
+use crate::config::{NodeLimit, Pool, Settings};
+use crate::facts::{Facts, Maintenance, Node};
+use crate::kured::{LockLocations, find_locks};
+use crate::windows::Schedule;
+
+pub use order::{Order, Stage};
+pub use quorums::{Conflict, DNS, Members, Quorums, cnpg_group, database_group};
+
+impl Settings {
+    /// The first pool that selects the node.
+    pub fn pool_of(&self, node: &Node) -> Option<&Pool> {
+        self.pools.iter().find(|pool| pool.selector.selector().matches(&node.metadata.labels))
+    }
+
+    /// The schedule of a node: the windows of its pool, or else all windows.
+    pub fn schedule_for(&self, node: &Node) -> Schedule<'_> {
+        self.schedule_of(self.pool_of(node))
+    }
+
+    /// The schedule of a pool, or of the nodes without one.
+    pub fn schedule_of(&self, pool: Option<&Pool>) -> Schedule<'_> {
+        match pool {
+            Some(pool) if !pool.windows.is_empty() => self.schedule().only(&pool.windows),
+            _ => self.schedule(),
+        }
+    }
+
+    /// Whether the rules for runs in parallel apply.
+    pub fn is_parallel(&self) -> bool {
+        !self.pools.is_empty() || self.limits.max_unavailable > 1
+    }
+}
+
+/// The pool of the node with this name. `None` also if the node is unknown.
+pub fn pool_of<'a>(facts: &Facts, settings: &'a Settings, node: &str) -> Option<&'a Pool> {
+    if settings.pools.is_empty() {
+        return None;
+    }
+    settings.pool_of(facts.nodes.good().find(|one| one.metadata.name == node)?)
+}
+
+/// The schedule of the node with this name.
+pub fn schedule_of<'a>(facts: &Facts, settings: &'a Settings, node: &str) -> Schedule<'a> {
+    settings.schedule_of(pool_of(facts, settings, node))
+}
+
+/// The lowest `--concurrency` of kured's locks. `None` if kured is not installed or its lock is unknown.
+pub fn kured_concurrency(facts: &Facts) -> Option<usize> {
+    let LockLocations::Found(places) = find_locks(facts) else { return None };
+    places.iter().map(|place| place.concurrency).min()
+}
+
+/// Whether the run is in flight and not Held. A phase that this version does not know counts as Held.
+pub fn is_active(run: &Maintenance) -> bool {
+    run.phase.get().is_ok_and(|phase| phase.is_in_flight() && phase != Phase::Held)
+}
+
+/// Why the runs of two nodes may not overlap, whatever the nodes host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Separation {
+    /// One of the nodes is a server.
+    Server,
+    /// Only one of the nodes is in a pool.
+    Pool,
+    /// The nodes are in different zones.
+    Zone,
+}
+
+/// Where a node stands in the fleet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Place<'a> {
+    /// Its pool.
+    pub pool: Option<&'a Pool>,
+    /// The value of its pool's zone label. Empty without a pool or without that label.
+    pub zone: &'a str,
+    /// Whether it is a control-plane node or an etcd member.
+    pub is_server: bool,
+}
+
+impl<'a> Place<'a> {
+    /// The place of a node.
+    pub fn of(settings: &'a Settings, node: &'a Node) -> Self {
+        let pool = settings.pool_of(node);
+        let zone = pool.and_then(|pool| node.metadata.labels.get(&pool.zone_label)).map_or("", String::as_str);
+        let is_member = node.is_etcd()
+            || node.condition("EtcdIsVoter").is_some()
+            || settings.control_plane.etcd_members.contains(&node.metadata.name);
+        Self { pool, zone, is_server: node.is_control_plane() || is_member }
+    }
+
+    /// The name of the pool.
+    pub fn pool_name(&self) -> Option<&'a str> {
+        self.pool.map(|pool| pool.name.as_str())
+    }
+
+    /// Whether the other node counts against this node's limit while it is unavailable.
+    pub fn counts(&self, other: &Self) -> bool {
+        self.pool.is_none() || other.is_server || self.pool_name() == other.pool_name()
+    }
+
+    /// Why the runs of the two nodes may not overlap, if so. Zones are compared only if they come from the same label.
+    pub fn separation(&self, other: &Self) -> Option<Separation> {
+        if self.is_server || other.is_server {
+            return Some(Separation::Server);
+        }
+        match (self.pool, other.pool) {
+            (Some(own), Some(theirs)) => {
+                (own.zone_label == theirs.zone_label && self.zone != other.zone).then_some(Separation::Zone)
+            }
+            (None, None) => None,
+            _ => Some(Separation::Pool),
+        }
+    }
+}
+
+/// The nodes with their places, and the runs.
+#[derive(Debug, Clone)]
+pub struct Fleet<'a> {
+    facts: &'a Facts,
+    settings: &'a Settings,
+    places: BTreeMap<&'a str, Place<'a>>,
+    /// The number of nodes in each pool, without `ignore_nodes`.
+    sizes: BTreeMap<&'a str, u32>,
+}
+
+impl<'a> Fleet<'a> {
+    /// Indexes the nodes. Malformed nodes and Maintenances are left out; gate `exclusive` blocks on them.
+    pub fn of(facts: &'a Facts, settings: &'a Settings) -> Self {
+        let (mut places, mut sizes) = (BTreeMap::new(), BTreeMap::new());
+        for node in facts.nodes.good() {
+            let place = Place::of(settings, node);
+            let is_counted = place.is_server || !settings.limits.ignore_nodes.contains(&node.metadata.name);
+            if let Some(pool) = place.pool_name().filter(|_| is_counted) {
+                *sizes.entry(pool).or_insert(0) += 1;
+            }
+            places.insert(node.metadata.name.as_str(), place);
+        }
+        Self { facts, settings, places, sizes }
+    }
+
+    /// The place of a node. An unknown node is a worker without a pool.
+    pub fn place(&self, node: &str) -> Place<'a> {
+        self.places.get(node).copied().unwrap_or(Place { pool: None, zone: "", is_server: false })
+    }
+
+    /// Whether the node exists.
+    pub fn has(&self, node: &str) -> bool {
+        self.places.contains_key(node)
+    }
+
+    /// The number of nodes in a pool.
+    pub fn size(&self, pool: &Pool) -> u32 {
+        self.sizes.get(pool.name.as_str()).copied().unwrap_or(0)
+    }
+
+    /// How many nodes of a pool may be unavailable at once. Without a pool, this is `limits.max_unavailable`.
+    pub fn limit(&self, pool: Option<&Pool>) -> u32 {
+        pool.map_or(self.settings.limits.max_unavailable, |pool| pool.max_unavailable.of(self.size(pool)))
+    }
+
+    /// The limit as text, such as `20 (10% of 200)`.
+    pub fn describe_limit(&self, pool: &Pool) -> String {
+        let limit = self.limit(Some(pool));
+        match pool.max_unavailable {
+            NodeLimit::Count(_) => limit.to_string(),
+            percent @ NodeLimit::Percent(_) => format!("{limit} ({percent} of {})", self.size(pool)),
+        }
+    }
+
+    /// How many nodes of a pool, or of those without one, may start in one window occurrence. `None` is no limit.
+    pub fn nodes_per_window(&self, pool: Option<&Pool>) -> Option<u32> {
+        pool.map_or(Some(self.settings.max_nodes_per_window), |pool| pool.max_nodes_per_window)
+    }
+
+    /// The active runs of existing nodes.
+    pub fn active(&self) -> impl Iterator<Item = &'a Maintenance> {
+        self.facts.maintenances.good().filter(|run| is_active(run) && self.has(&run.node_name))
+    }
+
+    /// The runs of a pool's nodes, in any phase.
+    pub fn runs_of(&self, pool: Option<&Pool>) -> impl Iterator<Item = &'a Maintenance> {
+        let name = pool.map(|pool| pool.name.as_str());
+        self.facts.maintenances.good().filter(move |run| self.place(&run.node_name).pool_name() == name)
+    }
+
+    /// The nodes of a pool whose run succeeded less than the soak ago, each with the end of its soak.
+    pub fn soaking(&self, pool: &Pool, now: Timestamp) -> BTreeMap<&'a str, Timestamp> {
+        let succeeded = self.runs_of(Some(pool)).filter(|run| pool.soak_seconds > 0 && run.phase == Phase::Succeeded);
+        let ends =
+            succeeded.filter_map(|run| Some((run.node_name.as_str(), after(run.step_started?, pool.soak_seconds))));
+        ends.filter(|(_, end)| now < *end).collect()
+    }
+
+    /// The nodes that occupy a slot of this node's limit because they are in flight or soaking.
+    pub fn occupied(&self, node: &str, now: Timestamp) -> BTreeSet<&'a str> {
+        let place = self.place(node);
+        let in_flight = self.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str());
+        let soaking = place.pool.into_iter().flat_map(|pool| self.soaking(pool, now).into_keys());
+        in_flight.chain(soaking).filter(|other| *other != node && place.counts(&self.place(other))).collect()
+    }
+}

@@ -1,0 +1,100 @@
+//! The order in which a fleet is maintained.
+//!
+//! Workers in pools are first, then other workers, then servers. A pool continues with the zone of its latest run, and
+//! then takes the zones by name, starting over after the last. A node that requests another reboot before its zone is
+//! finished waits for the other zones, so that none of them starves.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Fleet, Place, is_active};
+use crate::api::Phase;
+use crate::facts::Maintenance;
+
+/// The kinds of nodes, in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+enum Tier {
+    Pool,
+    #[default]
+    Other,
+    Server,
+}
+
+/// The position of a zone relative to the pool's current zone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+enum Lap {
+    Current,
+    #[default]
+    Later,
+    Wrapped,
+    Again,
+}
+
+/// The stage of a request. Lower stages start first. Without pools, all requests have the same stage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct Stage<'a> {
+    tier: Tier,
+    pool: Option<&'a str>,
+    lap: Lap,
+    zone: &'a str,
+}
+
+impl Stage<'_> {
+    /// Whether the requests of this stage must start before those of the other. Pools do not wait for each other,
+    /// and neither do the nodes of one zone.
+    pub fn precedes(&self, other: &Self) -> bool {
+        self.tier < other.tier || (self.pool == other.pool && self.zone != other.zone && self < other)
+    }
+}
+
+/// The zone that a pool is working on, and the nodes that it has finished there.
+#[derive(Debug, Clone)]
+struct Progress<'a> {
+    zone: &'a str,
+    done: BTreeSet<&'a str>,
+}
+
+/// Assigns stages to nodes, from the history of their pools.
+#[derive(Debug, Clone)]
+pub struct Order<'f, 'a> {
+    fleet: &'f Fleet<'a>,
+    progress: BTreeMap<&'a str, Progress<'a>>,
+}
+
+impl<'f, 'a> Order<'f, 'a> {
+    /// Finds the current zone of each pool.
+    pub fn of(fleet: &'f Fleet<'a>) -> Self {
+        let mut progress = BTreeMap::new();
+        for pool in &fleet.settings.pools {
+            let counts = |run: &&Maintenance| {
+                let has_run = is_active(run) || (run.phase == Phase::Succeeded && run.occurrence.is_some());
+                has_run && !fleet.place(&run.node_name).is_server
+            };
+            let mut runs: Vec<&Maintenance> = fleet.runs_of(Some(pool)).filter(counts).collect();
+            runs.sort_by_key(|run| Reverse((is_active(run), run.step_started)));
+            let Some(zone) = runs.first().map(|latest| fleet.place(&latest.node_name).zone) else { continue };
+            let nodes = runs.into_iter().map(|run| run.node_name.as_str());
+            let done = nodes.take_while(|node| fleet.place(node).zone == zone).collect();
+            progress.insert(pool.name.as_str(), Progress { zone, done });
+        }
+        Self { fleet, progress }
+    }
+
+    /// The stage of a node's request.
+    pub fn stage(&self, node: &str) -> Stage<'a> {
+        if self.fleet.settings.pools.is_empty() {
+            return Stage::default();
+        }
+        let place @ Place { zone, is_server, .. } = self.fleet.place(node);
+        let Some(pool) = place.pool_name().filter(|_| !is_server) else {
+            return Stage { tier: if is_server { Tier::Server } else { Tier::Other }, ..Stage::default() };
+        };
+        let lap = match self.progress.get(pool) {
+            Some(current) if current.done.contains(node) => Lap::Again,
+            Some(current) if zone == current.zone => Lap::Current,
+            Some(current) if zone < current.zone => Lap::Wrapped,
+            _ => Lap::Later,
+        };
+        Stage { tier: Tier::Pool, pool: Some(pool), lap, zone }
+    }
+}

@@ -1,0 +1,187 @@
+//! Finds what two nodes share and cannot both lose.
+//!
+//! Each pod is a member of some groups, and each group can spare a number of members:
+//!
+//! | Group | Spare members |
+//! |---|---|
+//! | a database, cluster DNS, maint's replicas | none: two runs never share it |
+//! | a PodDisruptionBudget | its healthy pods above the desired number |
+//! | a StatefulSet without a budget | its Ready pods above a majority |
+//! | any other StatefulSet, a Deployment, a ReplicaSet | all Ready pods but one |
+//!
+//! A run stores the members of its node when it starts, because the drain moves them. Longhorn's replicas stay where
+//! they are, so those are read each time. Two runs never share a volume.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::api::names::LABEL_DNS;
+use crate::config::{Database, Settings};
+use crate::facts::{Facts, Metadata, OwnerReference, Pod, PodDisruptionBudget, ReplicaSet, StatefulSet};
+
+/// The number of a node's pods in each group, by the group's name.
+pub type Members = BTreeMap<String, i64>;
+
+/// The group of the DNS pods.
+pub const DNS: &str = "cluster DNS";
+/// The group of maint's pods.
+const MAINT: &str = "maint's replicas";
+
+/// The group of a CloudNativePG cluster.
+pub fn cnpg_group(namespace: &str, cluster: &str) -> String {
+    format!("PostgreSQL cluster {namespace}/{cluster}")
+}
+
+/// The group of an entry of `[[databases]]`.
+pub fn database_group(database: &Database) -> String {
+    format!("database {} in {}", database.pods, database.namespace)
+}
+
+/// Something that cannot lose a node together with another.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Conflict<'n> {
+    /// The other node.
+    pub node: &'n str,
+    /// What the nodes share, such as `StatefulSet vault/vault`.
+    pub shared: String,
+}
+
+/// The members and Longhorn replicas of each node.
+#[derive(Debug, Clone, Default)]
+pub struct Quorums<'a> {
+    members: BTreeMap<&'a str, Members>,
+    spare: BTreeMap<String, i64>,
+    volumes: BTreeMap<&'a str, BTreeSet<&'a str>>,
+}
+
+impl<'a> Quorums<'a> {
+    /// Indexes Longhorn's replicas, and the target's pods, which are those of all nodes if the facts have no target.
+    pub fn of(facts: &'a Facts, settings: &Settings) -> Self {
+        Self::of_pods(facts, settings, facts.target_pods.good())
+    }
+
+    /// Like [`Self::of`], but with the pods of one node only.
+    pub fn around(facts: &'a Facts, settings: &Settings, node: &str) -> Self {
+        Self::of_pods(facts, settings, facts.target_pods.good().filter(|pod| pod.node_name.as_deref() == Some(node)))
+    }
+
+    fn of_pods(facts: &'a Facts, settings: &Settings, pods: impl Iterator<Item = &'a Pod>) -> Self {
+        let (mut quorums, owners) = (Self::default(), Owners::of(facts));
+        for pod in pods.filter(|pod| !pod.is_finished()) {
+            let Some(node) = pod.node_name.as_deref() else { continue };
+            let unshared = unshared_groups(pod, settings).into_iter().map(|group| (group, 0));
+            for (group, spare) in unshared.chain(owners.groups(pod)) {
+                *quorums.members.entry(node).or_default().entry(group.clone()).or_insert(0) += 1;
+                let known = quorums.spare.entry(group).or_insert(spare);
+                *known = spare.min(*known);
+            }
+        }
+        for replica in facts.longhorn_replicas.good().filter(|one| one.metadata.deletion_timestamp.is_none()) {
+            quorums.volumes.entry(&replica.node).or_default().insert(&replica.volume);
+        }
+        quorums
+    }
+
+    /// The members on a node.
+    pub fn members(&self, node: &str) -> &Members {
+        static NONE: Members = Members::new();
+        self.members.get(node).unwrap_or(&NONE)
+    }
+
+    /// A Longhorn volume with a replica on both nodes.
+    pub fn shared_volume(&self, node: &str, other: &str) -> Option<&'a str> {
+        self.volumes.get(node)?.intersection(self.volumes.get(other)?).next().copied()
+    }
+
+    /// What cannot lose `node` while the `others`, each with its members, are down.
+    pub fn conflict<'n>(&self, node: &str, others: &[(&'n str, &Members)]) -> Option<Conflict<'n>> {
+        let of_volume = others.iter().find_map(|&(other, _)| {
+            Some(Conflict { node: other, shared: format!("Longhorn volume {}", self.shared_volume(node, other)?) })
+        });
+        of_volume.or_else(|| {
+            self.members(node).iter().find_map(|(group, own)| {
+                let &(first, _) = others.iter().find(|(_, members)| members.contains_key(group))?;
+                let theirs = others.iter().filter_map(|(_, members)| members.get(group));
+                let lost = theirs.fold(*own, |sum, count| sum.saturating_add(*count));
+                (lost > self.spare.get(group).copied().unwrap_or(0))
+                    .then(|| Conflict { node: first, shared: group.clone() })
+            })
+        })
+    }
+}
+
+/// The pod's groups that two runs never share.
+fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
+    let Metadata { namespace, labels, .. } = &pod.metadata;
+    let is_dns =
+        *namespace == settings.coredns.namespace && labels.get(LABEL_DNS.0).is_some_and(|app| app == LABEL_DNS.1);
+    let mut groups = Vec::new();
+    groups.extend(is_dns.then(|| DNS.to_owned()));
+    groups.extend(pod.is_own(&settings.namespace).then(|| MAINT.to_owned()));
+    let cluster = labels.get("cnpg.io/cluster").filter(|_| !labels.contains_key("cnpg.io/poolerName"));
+    groups.extend(cluster.map(|cluster| cnpg_group(namespace, cluster)));
+    let is_instance = |one: &&Database| {
+        one.namespace == *namespace && one.pods.selector().matches(labels) && !pod.is_controlled_by("Job")
+    };
+    groups.extend(settings.databases.iter().filter(is_instance).map(database_group));
+    groups
+}
+
+/// The controllers by namespace and name, and the budgets by namespace.
+struct Owners<'a> {
+    stateful_sets: BTreeMap<(&'a str, &'a str), &'a StatefulSet>,
+    replica_sets: BTreeMap<(&'a str, &'a str), &'a ReplicaSet>,
+    budgets: BTreeMap<&'a str, Vec<&'a PodDisruptionBudget>>,
+}
+
+fn key_of(metadata: &Metadata) -> (&str, &str) {
+    (&metadata.namespace, &metadata.name)
+}
+
+impl<'a> Owners<'a> {
+    fn of(facts: &'a Facts) -> Self {
+        let mut budgets: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+        // Longhorn has a budget with one pod for each node.
+        for budget in facts.pod_disruption_budgets.good().filter(|budget| budget.expected_pods != 1) {
+            budgets.entry(&budget.metadata.namespace).or_default().push(budget);
+        }
+        Self {
+            stateful_sets: facts.stateful_sets.good().map(|set| (key_of(&set.metadata), set)).collect(),
+            replica_sets: facts.replica_sets.good().map(|set| (key_of(&set.metadata), set)).collect(),
+            budgets,
+        }
+    }
+
+    /// The budgets and the workload of a pod that a drain evicts, each with its spare members.
+    fn groups(&self, pod: &Pod) -> Vec<(String, i64)> {
+        if pod.mirror || pod.is_controlled_by("DaemonSet") {
+            return Vec::new();
+        }
+        let budgets = self.budgets.get(pod.metadata.namespace.as_str()).into_iter().flatten();
+        let group = |budget: &&PodDisruptionBudget| {
+            let spare = budget.current_healthy.saturating_sub(budget.desired_healthy);
+            (format!("PodDisruptionBudget {}", budget.metadata.full_name()), spare)
+        };
+        let mut groups: Vec<_> = budgets.filter(|budget| budget.covers(&pod.metadata)).map(group).collect();
+        let has_budget = !groups.is_empty();
+        groups.extend(pod.controller.as_ref().and_then(|owner| self.workload(pod, owner, has_budget)));
+        groups
+    }
+
+    /// The workload of a pod and its spare members. A StatefulSet or ReplicaSet that is not listed spares none.
+    fn workload(&self, pod: &Pod, owner: &OwnerReference, has_budget: bool) -> Option<(String, i64)> {
+        let namespace = pod.metadata.namespace.as_str();
+        let key = (namespace, owner.name.as_str());
+        let (owner, spare) = match owner.kind.as_str() {
+            "StatefulSet" => {
+                let needed = |set: &StatefulSet| if has_budget { 1 } else { set.replicas / 2 + 1 };
+                (owner, self.stateful_sets.get(&key).map_or(0, |set| set.ready_replicas.saturating_sub(needed(set))))
+            }
+            "ReplicaSet" => self.replica_sets.get(&key).map_or((owner, 0), |set| {
+                (set.controller.as_ref().unwrap_or(owner), set.ready_replicas.saturating_sub(1))
+            }),
+            _ if pod.restarts_always => (owner, i64::MAX),
+            _ => return None,
+        };
+        Some((format!("{} {namespace}/{}", owner.kind, owner.name), spare))
+    }
+}
