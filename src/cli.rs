@@ -173,6 +173,8 @@ enum Command {
     Reboot(reboot::Reboot),
     /// Cordon or drain a node, run a command once, then verify the node
     Run(run::Run),
+    /// Approve requests for their next window, in mode approve
+    Approve(commands::approve::Approve),
     /// Report that you have finished an external action on a node
     Done(operator::Done),
     /// Resume a Held run and verify the node again
@@ -195,6 +197,9 @@ enum Command {
     /// Resume maintenance after a halt
     #[command(alias = "unpause")]
     Unhalt(cluster::Requester),
+    /// Show or reset the circuit breaker, which stops unattended runs after failures
+    #[command(subcommand)]
+    Breaker(commands::breaker::Breaker),
     /// Exclude a node from maintenance
     Hold(hold::Hold),
     /// Remove the hold from a node
@@ -267,6 +272,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Canary(canary) => canary.run(&cli.common).await,
         Command::Reboot(reboot) => Box::pin(reboot.run(&cli.common)).await,
         Command::Run(run) => Box::pin(run.run(&cli.common)).await,
+        Command::Approve(approve) => Box::pin(approve.run(&cli.common)).await,
         Command::Done(done) => Box::pin(done.run(&cli.common)).await,
         Command::Resume(resume) => Box::pin(resume.run(&cli.common)).await,
         Command::Cancel(cancel) => Box::pin(cancel.run(&cli.common)).await,
@@ -277,6 +283,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Windows(windows) => windows.run(&cli.common).await,
         Command::Halt(halt) => Box::pin(halt.run(&cli.common)).await,
         Command::Unhalt(who) => Box::pin(halt::unhalt(who, &cli.common)).await,
+        Command::Breaker(breaker) => Box::pin(breaker.run(&cli.common)).await,
         Command::Hold(hold) => Box::pin(hold.run(&cli.common)).await,
         Command::Release(release) => Box::pin(release.run(&cli.common)).await,
         Command::Crds => crds::run(&cli.common),

@@ -48,6 +48,14 @@ spec:
             summary: A node is cordoned or not Ready outside a run.
             description: It counts against the limit, so other nodes wait.
             runbook: maint explain TooManyUnavailable
+        - alert: MaintBreakerOpen
+          expr: max(maint_breaker_open) == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: maint's circuit breaker is open.
+            description: No unattended run starts until it is reset.
+            runbook: maint explain BreakerOpen
         - alert: MaintRebootOverdue
           expr: max(maint_reboots_overdue) > 0
           for: 10m

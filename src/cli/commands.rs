@@ -1,5 +1,7 @@
 //! The subcommands: their arguments and what they run.
 
+pub mod approve;
+pub mod breaker;
 pub mod canary;
 pub mod check;
 pub mod completion;

@@ -26,7 +26,7 @@ pub use finding::{Evidence, Finding, Status};
 pub use gate::names;
 pub use gate::{Moment, Policy, Strategy, Trigger, UnknownName};
 pub use lenient::Lenient;
-pub use next_step::{NextStep, next_steps};
+pub use next_step::{NextStep, approve_command, next_steps};
 pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };

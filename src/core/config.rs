@@ -4,6 +4,7 @@
 
 mod action;
 mod alerts;
+mod breaker;
 mod canary;
 pub mod custom;
 mod drain;
@@ -32,6 +33,7 @@ use crate::api::{GateId, Moment, Policy};
 
 pub use action::{ActionSettings, PodAction};
 pub use alerts::{Alerts, SilenceSettings};
+pub use breaker::BreakerSettings;
 pub use canary::Canary;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
@@ -116,6 +118,9 @@ pub struct Settings {
     pub kured: KuredSettings,
     /// What the service monitors between runs.
     pub monitor: MonitorSettings,
+    /// When maint stops starting unattended runs.
+    #[serde(skip_serializing_if = "BreakerSettings::is_off")]
+    pub breaker: BreakerSettings,
     /// How long the history is kept.
     pub retention: Retention,
     /// Leader election timing.
@@ -161,6 +166,7 @@ impl Default for Settings {
             canary: Canary::default(),
             kured: KuredSettings::default(),
             monitor: MonitorSettings::default(),
+            breaker: BreakerSettings::default(),
             retention: Retention::default(),
             election: Election::default(),
             notify: Notify::default(),

@@ -169,6 +169,8 @@ pub struct RunContext {
     /// Whether the leader's pod is on the target and no other replica can take over. `None` if this was not checked.
     /// The reconciler sets it, because no fact covers its own pod and the standbys.
     pub leader_on_target: Option<bool>,
+    /// Whether the request has a valid approval.
+    pub is_approved: bool,
     /// The hard stop of the window in which an unattended run started. `None` for a manual run.
     pub hard_stop: Option<HardStop>,
     /// `namespace/name` of the DaemonSets that had a Ready pod on the target at the start.

@@ -10,6 +10,7 @@ mod runs;
 mod service;
 #[cfg(test)]
 mod tests;
+mod unattended;
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -80,6 +81,8 @@ crate::api::names! {
         Unreadable = "unreadable",
         /// A user halted maint.
         Halted = "halted",
+        /// The circuit breaker is open or unreadable.
+        BreakerOpen = "breaker-open",
         /// No replica renews the Lease.
         NoLeader = "no-leader",
         /// A replica crashes, cannot start or is not Ready.
@@ -92,6 +95,8 @@ crate::api::names! {
         NotDelivered = "not-delivered",
         /// A reboot request is older than `[monitor] overdue_days`.
         RebootOverdue = "reboot-overdue",
+        /// A node keeps failing, or requests a reboot again after each run.
+        NodeRepeats = "node-repeats",
         /// A run or a request waits for the user.
         WaitsForUser = "waits-for-user",
     }
@@ -182,6 +187,7 @@ impl HealthInput<'_> {
 pub fn assess(input: &HealthInput<'_>) -> Health {
     let mut problems = runs::problems(input);
     problems.extend(service::problems(input));
+    problems.extend(unattended::open_breaker(input));
     problems.extend(lock::problems(input));
     problems.extend(nodes::problems(input));
     problems.extend(delivery::problems(input));
@@ -191,6 +197,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
         problems = runs::blocked(input);
     }
     problems.extend(requests::problems(input));
+    problems.extend(unattended::warnings(input));
     problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), problem.kind));
     Health { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
 }

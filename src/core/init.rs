@@ -74,7 +74,7 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     }
     file.add(
         "In mode \"observe\", maint only reports what it would have done. Set \"auto\" to let it start reboots inside \
-         the windows.",
+         the windows, or \"approve\" to confirm each one first.",
         "mode = \"observe\"",
     );
     file.add("The number of nodes that may be rebooted in one window, one after another.", "max_nodes_per_window = 1");

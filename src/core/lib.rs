@@ -11,6 +11,8 @@
 extern crate self as maint_core;
 
 pub mod api;
+mod backlog;
+pub mod breaker;
 pub mod config;
 pub mod dns;
 pub mod doctor;
@@ -34,6 +36,7 @@ pub mod plan;
 pub mod post_check;
 pub mod preview;
 pub mod rbac;
+pub mod repeats;
 pub mod report;
 pub mod requests;
 pub mod retention;

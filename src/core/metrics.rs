@@ -11,13 +11,15 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::api::record::MaintenanceReport;
-use crate::api::{ReportKind, Verdict};
-use crate::config::Settings;
+use crate::api::{Phase, ReportKind, Trigger, Verdict};
+use crate::breaker::{self, Breaker};
+use crate::config::{Mode, Settings};
 use crate::facts::{Facts, TriState};
 use crate::health::{self, Level};
 use crate::kured::{LockLocations, find_locks, inspect_lock};
 use crate::matrix::{CellVerdict, Matrix};
 use crate::monitor::{DnsHealth, open, verdict_of};
+use crate::repeats::Repeats;
 use crate::windows::WindowState;
 
 pub use runs::Runs;
@@ -114,6 +116,7 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
         ),
         Metric::single("nodes_unavailable_limit", "`limits.max_unavailable`", Some(settings.limits.max_unavailable)),
     ];
+    metrics.extend(of_requests(facts, settings, now));
     if let (LockLocations::Found(places), true, Some(_)) = (find_locks(facts), has_nodes, facts.maintenances.known()) {
         let nodes: BTreeSet<&str> = facts.nodes.good().map(|node| node.metadata.name.as_str()).collect();
         let runs: Vec<_> = facts.maintenances.good().collect();
@@ -133,6 +136,28 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
         ]);
     }
     metrics
+}
+
+/// The circuit breaker, and the requests that need the user.
+fn of_requests(facts: &Facts, settings: &Settings, now: Timestamp) -> [Metric; 4] {
+    let state = breaker::is_known(facts).then(|| Breaker::of(facts, settings, now));
+    let is_open = state.as_ref().map(|state| !state.as_ref().is_ok_and(|state| !state.is_open()));
+    let failed_runs = state.and_then(Result::ok).map(|state| state.failed_runs.len());
+    let (repeats, is_known) = (Repeats::of(facts, now), facts.maintenances.known().is_some());
+    let pending =
+        || facts.maintenances.good().filter(|run| run.phase == Phase::Pending && run.trigger != Trigger::Manual);
+    let unapproved = pending().filter(|run| settings.mode == Mode::Approve && !run.approved);
+    let repeating = pending().filter(|run| repeats.describe(&run.node_name).is_some());
+    [
+        Metric::single("breaker_open", "Whether the circuit breaker is open or unreadable", is_open),
+        Metric::single("breaker_failed_runs", "Failed runs that the circuit breaker counts", failed_runs),
+        Metric::single("approvals_waiting", "Requests that wait for an approval", is_known.then(|| count(unapproved))),
+        Metric::single(
+            "nodes_repeating",
+            "Waiting nodes whose last runs were in vain",
+            is_known.then(|| count(repeating)),
+        ),
+    ]
 }
 
 /// The result of the periodic DNS check.

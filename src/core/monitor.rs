@@ -2,12 +2,14 @@
 //!
 //! `causes` detects boots and API server restarts that need a post-check. `post_check` drives the report from running
 //! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths,
-//! `halts` announces a halt and its end, `dns` checks cluster DNS, and `conditions` derives the node conditions.
+//! `halts` announces a halt and its end, `breaker` does so for the circuit breaker, `dns` checks cluster DNS, and
+//! `conditions` derives the node conditions.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
 
 mod boots;
+mod breaker;
 mod causes;
 mod conditions;
 mod dns;
@@ -67,6 +69,8 @@ pub struct Step {
     pub reports: Vec<(MaintenanceReport, MaintenanceReportStatus)>,
     /// Boots that an already persisted report has verified.
     pub verified_boots: Vec<VerifiedBoot>,
+    /// The state of the circuit breaker to persist.
+    pub breaker: Option<crate::breaker::Update>,
     /// A report to delete.
     pub expired: Option<MaintenanceReport>,
     /// The `kubelet-reachability` finding for a sweep, used to track when a failure started.
@@ -115,6 +119,7 @@ impl MonitorState {
         let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|(_, status)| status));
         let (dns, dns_report) = next.dns.step(input).unzip();
         let verified_boots = boots::to_annotate(input);
+        let (breaker, breaker_report) = breaker::step(input);
         let is_pending =
             next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_failed(status));
         let interval = if next.outages.has_new_miss(&self.outages) {
@@ -130,11 +135,13 @@ impl MonitorState {
                 .into_iter()
                 .chain(swept)
                 .chain(halts::step(input))
+                .chain(breaker_report)
                 .chain(dns_report.flatten())
                 .filter(is_changed)
                 .map(stamped)
                 .collect(),
             verified_boots,
+            breaker,
             expired: reports::expired(input).cloned(),
             finding,
             dns,

@@ -48,6 +48,7 @@
 //!   the sentinel keeps kured querying, which shows when the `go` is spent. The run then removes the sentinel, and
 //!   releases the lock last.
 
+mod approval;
 mod back_out;
 mod before_commit;
 mod canary;

@@ -181,7 +181,9 @@ struct Intended<'a> {
 
 fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
     let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides } = intended;
-    let in_flight = active_maintenances(input, name).into_iter().find(|record| record.in_flight()).map(InFlight::of);
+    let active = active_maintenances(input, name);
+    let is_approved = active.iter().any(|record| record.approved);
+    let in_flight = active.into_iter().find(|record| record.in_flight()).map(InFlight::of);
     let query = GateInput {
         facts: input.facts,
         settings: input.settings,
@@ -205,7 +207,7 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
         node: name.to_owned(),
         verdict: Verdict::of(&findings).max(drains).max(busy),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
-        begins: start::start_time(input, trigger, &findings),
+        begins: start::start_time(input, trigger, is_approved, &findings),
         strategy,
         strategy_reason,
         acts,

@@ -255,7 +255,12 @@ const OPERATOR: &[Row] = &[
     ),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["patch"], "accept a post-check that is not clear"),
     (IN_OWN, all("", "configmaps"), &["create"], "the first halt; RBAC cannot restrict create by name"),
-    (IN_OWN, named("", "configmaps", &[names::CONTROL_CONFIG_MAP]), &["patch"], "halt, unhalt and notify test"),
+    (
+        IN_OWN,
+        named("", "configmaps", &[names::CONTROL_CONFIG_MAP]),
+        &["patch"],
+        "halt, unhalt, breaker reset and notify test",
+    ),
 ];
 
 /// Returns all permissions, in manifest order.

@@ -8,6 +8,7 @@ use crate::api::record::MaintenanceReport;
 use crate::api::{Phase, after};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Maintenance};
+use crate::repeats::Repeats;
 
 /// Maximum number of objects of each kind that one poll deletes.
 const MAX_PER_POLL: usize = 20;
@@ -18,7 +19,7 @@ fn is_expired(at: Option<Timestamp>, settings: &Settings, now: Timestamp) -> boo
 }
 
 /// The Maintenances to delete. An existing node keeps its last successful run and all later ones, because they show
-/// when it was last maintained and how long it has waited.
+/// when it was last maintained and how long it has waited. It also keeps the runs that show that it repeats.
 pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<&'a Maintenance> {
     if facts.nodes.known().is_none_or(|nodes| nodes.iter().any(|node| matches!(node, Item::Malformed(_)))) {
         return Vec::new();
@@ -29,9 +30,11 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
         let last = last_success.entry(&run.node_name).or_default();
         *last = (*last).max(run.step_started);
     }
+    let repeats = Repeats::of(facts, now);
     let is_needed = |run: &Maintenance| {
         let node = run.node_name.as_str();
-        nodes.contains(node) && run.step_started >= last_success.get(node).copied().flatten()
+        nodes.contains(node)
+            && (run.step_started >= last_success.get(node).copied().flatten() || repeats.depends_on(run))
     };
     let finished = facts.maintenances.good().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal));
     let expired = finished.filter(|run| is_expired(run.step_started, settings, now) && !is_needed(run));

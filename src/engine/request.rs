@@ -23,6 +23,8 @@ use crate::runtime::Clock;
 /// The spec fields that may change after creation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Field {
+    /// Approve an unattended request.
+    Approved,
     /// Verify again, or continue as if verification had passed.
     Resume,
     /// Cancel the run.
@@ -37,6 +39,7 @@ impl Field {
     /// The field's name in the spec.
     pub const fn as_str(self) -> &'static str {
         match self {
+            Self::Approved => "approved",
             Self::Resume => "resume",
             Self::Cancel => "cancel",
             Self::Claimed => "claimed",

@@ -10,6 +10,7 @@
 
 mod api;
 mod api_failures;
+mod approval;
 mod canary;
 mod check;
 mod config;

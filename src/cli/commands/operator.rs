@@ -159,7 +159,8 @@ pub async fn confirm_cancel(
     (text, confirmation.is_ok())
 }
 
-async fn send(session: &Session, name: &str, field: Field, command: &OperatorCommand) -> anyhow::Result<()> {
+/// Writes a command to a run.
+pub(super) async fn send(session: &Session, name: &str, field: Field, command: &OperatorCommand) -> anyhow::Result<()> {
     session.requests.send_command(name, field, command, None).await.map_err(|error| match error {
         WriteError::NotFound(_) => conflict(format!("the Maintenance {name} was deleted")),
         // The CRD allows the field to be set only once, and another client set it first.

@@ -17,7 +17,7 @@ const MAX_NAMES_IN_ERROR: usize = 10;
 /// Arguments of `report`.
 #[derive(Debug, Args)]
 pub struct Report {
-    /// Name of the report or its window, or `post-check`, `sweep` or `halt` for the latest of that kind [default: the
+    /// Name of the report or its window, or `post-check`, `sweep`, `halt` or `breaker` for the latest of that kind [default: the
     /// latest window report]
     name: Option<String>,
     /// Allow runs to start although this post-check has not passed, until the next post-check starts; all gates still
@@ -90,6 +90,7 @@ impl Report {
             }
             Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt"),
             Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault"),
+            Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker"),
             _ => return None,
         };
         if self.accept.is_some() {

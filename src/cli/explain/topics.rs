@@ -22,6 +22,7 @@ const OPERATIONS: &[(&str, &str)] = operations![
     "lost-lock",
     "no-leader",
     "overdue-reboot",
+    "repeated-reboots",
     "stuck-drain",
 ];
 

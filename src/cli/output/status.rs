@@ -9,6 +9,7 @@ use maint_core::api::record::Maintenance;
 use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Status, Time, VerifiedBoot, is_expired, names};
 use maint_core::facts::Node;
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
+use maint_core::repeats::Repeats;
 use maint_core::report::{FindingReport, findings};
 use serde::Serialize;
 
@@ -141,7 +142,7 @@ impl StatusReport {
         let health = health::assess(&input.cluster);
         let records: Vec<Maintenance> =
             records.iter().filter(|record| !record.phase().is_terminal()).cloned().collect();
-        let places = context::queue_positions(&records);
+        let places = context::queue_positions(&records, &Repeats::of(facts, now));
         let mut runs: Vec<(u8, RunRow)> =
             records.iter().map(|record| (phase_rank(record.phase()), run(record, &places))).collect();
         // Queued requests come first, in order, followed by skipped ones.

@@ -36,7 +36,7 @@ pub struct WindowsReport {
     pub expected_duration_seconds: i64,
     /// Maximum number of unattended runs that start in one occurrence.
     pub max_nodes_per_window: u32,
-    /// Whether the mode and the windows allow an unattended run to start now. Gates are not evaluated.
+    /// Whether the mode and the windows allow an unattended run to start now. Gates and approvals are not checked.
     pub may_start: bool,
     /// The current open period; `None` while closed.
     pub open: Option<OpenPeriodReport>,
@@ -111,7 +111,7 @@ impl WindowsReport {
             mode: settings.mode,
             expected_duration_seconds: settings.expected_duration_seconds,
             max_nodes_per_window: settings.max_nodes_per_window,
-            may_start: in_time && settings.mode == Mode::Auto,
+            may_start: in_time && settings.mode != Mode::Observe,
             open,
             last,
             next: schedule.next(now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
@@ -182,6 +182,7 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
     }
     let mode = match report.mode {
         Mode::Observe => "mode observe: no unattended run starts, even in a window; set mode = \"auto\" to enable them",
+        Mode::Approve => "mode approve: unattended runs start after `maint approve`, when all gates pass",
         Mode::Auto => "mode auto: unattended runs start when all gates pass",
     };
     let nodes = if report.max_nodes_per_window == 1 { "node" } else { "nodes" };

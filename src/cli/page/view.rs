@@ -219,6 +219,7 @@ fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[Strin
     };
     let mode = match windows.mode {
         Mode::Auto => ["Mode", "Auto", "runs start inside windows"],
+        Mode::Approve => ["Mode", "Approve", "approved runs start inside windows"],
         Mode::Observe => ["Mode", "Observe", "no run starts by itself"],
     };
     let leader = match status.leader.as_ref().filter(|leader| leader.alive) {

@@ -9,7 +9,7 @@ use super::gate::names;
 macro_rules! gate_table {
     ($callback:ident) => {
         $callback! {
-            /// No halt, hold, mode or post-check prevents the run.
+            /// No halt, hold, breaker, mode or post-check prevents the run.
             Control = "control", control;
             /// An unattended run starts inside a window that has enough time left.
             Window = "window", window;
@@ -99,6 +99,10 @@ macro_rules! reason_table {
         LeaderOnTarget: Perhaps, "a Ready maint replica on another node";
         /// maint is in observe mode and starts no unattended runs.
         ObserveMode: No, "mode auto in the configuration";
+        /// maint is in approve mode, and the request has no approval for this boot and window.
+        ApprovalRequired: No, "an approval (`maint approve NODE`)";
+        /// Too many unattended runs in a row failed, or the circuit breaker cannot be read.
+        BreakerOpen: No, "a reset (`maint breaker reset`)";
 
         // window
         /// No window is open.

@@ -69,9 +69,12 @@ impl FindingRecord {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
 
-    /// Whether it blocks until the user fixes something. A halt, a hold and mode `observe` are the user's choice.
+    /// Whether it blocks until the user fixes something. A halt, a hold and the mode are the user's choice.
     pub fn needs_fix(&self) -> bool {
-        let is_intended = matches!(self.reason.parse(), Ok(Reason::Halted | Reason::NodeOnHold | Reason::ObserveMode));
+        let is_intended = matches!(
+            self.reason.parse(),
+            Ok(Reason::Halted | Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired)
+        );
         let persists = self.outlook.as_ref().is_some_and(|outlook| outlook.heals == super::SelfResolving::No.as_str());
         self.blocks() && persists && !is_intended
     }

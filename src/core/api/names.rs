@@ -40,6 +40,10 @@ pub const STATE_CONFIG_MAP: &str = "maint-state";
 pub const CONTROL_UNHALT_KEY: &str = "unhalt";
 /// Key of the halt document {by, reason, since, until} in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_HALT_KEY: &str = "halt";
+/// Key of the document {by, at, through} of the last `maint breaker reset` in [`CONTROL_CONFIG_MAP`].
+pub const CONTROL_BREAKER_RESET_KEY: &str = "breaker-reset";
+/// Key in [`STATE_CONFIG_MAP`] for the circuit breaker: {failedRuns, openedAt, countsFrom}.
+pub const STATE_BREAKER_KEY: &str = "breaker";
 /// Key of the request of `maint notify test` in [`CONTROL_CONFIG_MAP`], and of its result in [`STATE_CONFIG_MAP`].
 pub const NOTIFY_TEST_KEY: &str = "notify-test";
 /// Key in [`STATE_CONFIG_MAP`] for the receivers as the leader loaded them: a list of {name, kind, error}.

@@ -63,6 +63,14 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
     }
 }
 
+/// The command that approves the requests of these nodes, which are all that wait for an approval.
+pub fn approve_command(nodes: &[String]) -> String {
+    match nodes {
+        [only] => format!("maint approve {}", quoted(only)),
+        _ => "maint approve --all".to_owned(),
+    }
+}
+
 fn explain(name: impl fmt::Display) -> String {
     format!("maint explain {name}")
 }
@@ -87,6 +95,9 @@ impl Subject<'_> {
     }
 
     fn pending(&self) -> Option<NextStep> {
+        if self.cause() == Some(Reason::ApprovalRequired) {
+            return Some(NextStep::required("To approve it", format!("maint approve {}", self.name)));
+        }
         match self.status.findings.iter().find(|finding| finding.needs_fix()) {
             Some(finding) => Some(NextStep::required("Fix the cause; see", explain(quoted(&finding.reason)))),
             None => self.cause().map(|reason| NextStep::optional("To see what blocks it", explain(reason))),

@@ -144,6 +144,12 @@ names! {
         Halt = "halt",
         /// Cluster DNS has a fault outside a run, or has recovered.
         Dns = "dns",
+        /// A request needs an approval, or has got one.
+        Approval = "approval",
+        /// The circuit breaker opened or closed.
+        Breaker = "breaker",
+        /// A node keeps failing, or requests a reboot again after each run.
+        Repeat = "repeat",
     }
 }
 

@@ -4,6 +4,7 @@
 //! represent an `api` enum are parsed where they are used, and an unknown value is never treated as a known one.
 
 mod action;
+mod approval;
 mod canary;
 mod cause;
 mod check;
@@ -18,6 +19,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use action::ActionFailure;
+pub use approval::ApprovalRecord;
 pub use canary::{CanaryRecord, CanaryResult, QueryCounts};
 pub use cause::RequestCause;
 pub(crate) use cause::describe_request;
@@ -111,7 +113,7 @@ pub struct MaintenanceSpec {
     /// Gates that a user has overridden.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
-    /// Records that a user approved the maintenance.
+    /// In mode `approve`: allows an unattended request to start on this boot, in the open window or else the next one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<OperatorCommand>,
     /// Verifies the node again and continues if it passes. With `accept`, continues without verification.
@@ -199,6 +201,9 @@ pub struct MaintenanceStatus {
     /// What kept a pending unattended request from starting in the latest window.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waited: Option<WaitRecord>,
+    /// In mode `approve`: whether the request is approved, and for what.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval: Option<ApprovalRecord>,
     /// When the current phase started, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step_started_at: Option<Time>,

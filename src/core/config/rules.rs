@@ -100,6 +100,14 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
+        help: "the breaker stores each run that it counts; 0 disables it",
+        check: |s| {
+            let (runs, max) = (s.breaker.max_failed_runs, super::BreakerSettings::MAX_FAILED_RUNS);
+            let problem = || (path(&["breaker", "max_failed_runs"]), format!("is {runs}, expected at most {max}"));
+            if runs > max { vec![problem()] } else { Vec::new() }
+        },
+    },
+    Rule {
         help: "notifications and reports need the records of the last days; 0 keeps all",
         check: |s| {
             let (days, min) = (s.retention.days, super::Retention::MIN_DAYS);

@@ -20,6 +20,8 @@ crate::api::names! {
     Mode, "mode", {
         /// maint evaluates the gates and reports what it would have done.
         Observe = "observe",
+        /// Like `auto`, but each request also needs `maint approve`.
+        Approve = "approve",
         /// maint starts runs inside windows when all gates pass.
         Auto = "auto",
     }

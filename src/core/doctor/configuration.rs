@@ -29,7 +29,7 @@ pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
     }
     let (usable, useless): (Vec<&Window>, Vec<&Window>) =
         settings.windows.iter().partition(|window| fits_a_run(window, settings, now));
-    let status = if usable.is_empty() && settings.mode == Mode::Auto { Status::Block } else { Status::Warn };
+    let status = if usable.is_empty() && settings.mode != Mode::Observe { Status::Block } else { Status::Warn };
     for window in useless {
         let expected = duration(settings.expected_duration_seconds);
         let message = format!("window {} is never open for the {expected} that a run takes", window.name);
@@ -38,8 +38,8 @@ pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
                 .help("make the window longer, or lower `expected_duration_seconds`"),
         );
     }
-    if settings.windows.is_empty() && settings.mode == Mode::Auto {
-        let message = "mode is auto, but no window is configured, so no unattended run starts";
+    if settings.windows.is_empty() && settings.mode != Mode::Observe {
+        let message = format!("mode is {}, but no window is configured, so no unattended run starts", settings.mode);
         results.push(CheckResult::new(status, Some(Reason::NoWindowConfigured), message).help("add [[windows]]"));
     }
     results.extend(settings.warnings().into_iter().map(|warning| CheckResult::new(Status::Warn, None, warning)));
@@ -63,10 +63,14 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     if settings.mode == Mode::Observe {
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::ObserveMode), "mode is observe, so no unattended run starts")
-                .help("set mode = \"auto\" when the reports look right"),
+                .help("set mode = \"approve\" or \"auto\" when the reports look right"),
         );
     } else if results.is_empty() {
-        results.push(CheckResult::pass(format!("mode auto with {}", count(settings.windows.len(), "window"))));
+        results.push(CheckResult::pass(format!(
+            "mode {} with {}",
+            settings.mode,
+            count(settings.windows.len(), "window")
+        )));
     }
     results.extend(check_receivers(input));
     results.extend(check_prometheus(input));

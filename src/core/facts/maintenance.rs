@@ -43,6 +43,10 @@ pub struct Maintenance {
     pub step_started: Option<Timestamp>,
     /// `status.heldAt`: when it was last held.
     pub held_at: Option<Timestamp>,
+    /// Whether the run has started (`status.node` is set).
+    pub started: bool,
+    /// `status.approval.valid`
+    pub approved: bool,
     /// The condition `Drained`. It is unknown for a run that does not drain.
     pub drained: TriState,
     /// For a pending run, the start time of each finding, keyed by gate, reason and first object.
@@ -75,6 +79,16 @@ impl Maintenance {
     pub fn in_flight(&self) -> bool {
         self.phase.get().ok().is_none_or(Phase::is_in_flight)
     }
+
+    /// Whether this is an unattended request that has started.
+    pub fn is_unattended_run(&self) -> bool {
+        self.started && self.trigger != Trigger::Manual
+    }
+
+    /// When it entered a terminal phase, if it has.
+    pub fn ended(&self) -> Option<Timestamp> {
+        self.step_started.filter(|_| self.phase.get().is_ok_and(Phase::is_terminal))
+    }
 }
 
 impl Source for Maintenance {
@@ -97,6 +111,7 @@ impl Source for Maintenance {
         let occurrence = window.as_ref().map_or(Ok(None), |window| window.optional_str("opening"))?;
         let spec = root.object("spec")?;
         let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
+        let object = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_object(key));
         let time = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_time(key));
         let waiting = status.as_ref().filter(|_| phase == Some("Pending"));
         let unfinished = status.as_ref().filter(|_| !matches!(phase, Some("Succeeded" | "Failed" | "Cancelled")));
@@ -120,6 +135,8 @@ impl Source for Maintenance {
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,
+            started: object("node")?.is_some(),
+            approved: object("approval")?.map_or(Ok(None), |approval| approval.optional_bool("valid"))? == Some(true),
             drained: drained.map_or(TriState::Unknown, |condition| condition.status),
             waits_since: findings.iter().filter_map(finding_start).collect(),
             workload_namespaces: workloads

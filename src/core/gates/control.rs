@@ -6,8 +6,9 @@
 //!
 //! At `start` only:
 //! - The leader is not on the target, unless another replica can take over.
-//! - The mode allows the run. Mode `observe` blocks unattended runs. A check outside a run only warns, because it shows
-//!   what would happen in mode `auto`.
+//! - The mode allows the run. Mode `observe` blocks unattended runs, and mode `approve` those without an approval. A
+//!   check outside a run only warns, because it shows what would happen in mode `auto`.
+//! - For an unattended run, the circuit breaker is closed.
 //! - Every post-check is clear, unless the user accepted it or it only covers new workers. The order of post-checks is
 //!   ignored, because clocks are unreliable after a power failure.
 
@@ -18,9 +19,10 @@ use super::support::reading::{document, in_flight, installed, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
-    Evidence, Finding, GateId, Halt, Hold, Moment, Policy, Reason, ReportKind, SelfResolving, SourceId, Status,
+    Evidence, Finding, GateId, Halt, Hold, Moment, Phase, Policy, Reason, ReportKind, SelfResolving, SourceId, Status,
     Trigger, Verdict, VerifiedBoot, is_expired,
 };
+use crate::breaker::Breaker;
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
 use crate::mutant;
@@ -37,16 +39,26 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PostCheckMissing,
         Reason::LeaderOnTarget,
         Reason::ObserveMode,
+        Reason::ApprovalRequired,
+        Reason::BreakerOpen,
     ],
     default_policy: Policy::Require,
-    doc: "not halted, node not on hold, mode allows the run, no running or failed post-check",
+    doc: "not halted, node not on hold, mode and circuit breaker allow the run, no running or failed post-check",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    nodes_that(input, |node| node.metadata.annotations.contains_key(ANNOTATION_HOLD))
+    let mut nodes = nodes_that(input, |node| node.metadata.annotations.contains_key(ANNOTATION_HOLD));
+    nodes.extend(approved_nodes(input));
+    nodes
+}
+
+/// The nodes whose request the leader has found approved.
+fn approved_nodes<'a>(input: &GateInput<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
+    let requests = input.facts.maintenances.good().filter(|run| run.approved && run.phase == Phase::Pending);
+    requests.map(|run| run.node_name.as_str())
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -67,7 +79,10 @@ fn check(input: &GateInput<'_>) -> Finding {
         if let (Some(nodes), Some(maintenances)) = (&nodes, maintenances) {
             check_verified(&mut draft, nodes, &maintenances);
         }
-        check_mode(input, &mut draft);
+        if input.trigger == Trigger::Unattended {
+            check_breaker(input, &mut draft);
+            check_mode(input, &mut draft);
+        }
     }
     let checked = if input.moment == Moment::Start { "; no post-check is failing or running" } else { "" };
     draft.finish(format!("not halted, and node {} is not on hold{checked}", input.target))
@@ -143,15 +158,42 @@ fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     }
 }
 
-fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
-    if input.trigger != Trigger::Unattended || input.settings.mode != Mode::Observe {
-        return;
+fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    match Breaker::of(input.facts, input.settings, input.now) {
+        Ok(state) if state.is_open() => {
+            let message = format!("the circuit breaker is open, because {}", state.cause());
+            let evidence = Evidence::new("the circuit breaker", "state", "open", "closed");
+            draft.add(Status::Block, Reason::BreakerOpen, message, state.opened_at, vec![evidence]);
+        }
+        Ok(_) => {}
+        Err(error) => {
+            let evidence = Evidence::new(&error.object, format!("data.{}", error.key), "invalid", "a valid document");
+            draft.unknown(Reason::BreakerOpen, format!("cannot read the circuit breaker: {error}"), evidence);
+        }
     }
+}
+
+fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    let is_approved = || match input.run {
+        Some(run) => run.is_approved,
+        None => approved_nodes(input).any(|node| node == input.target),
+    };
+    let (reason, message, evidence) = match input.settings.mode {
+        Mode::Auto => return,
+        Mode::Approve if is_approved() => return,
+        Mode::Approve => (
+            Reason::ApprovalRequired,
+            format!("mode is approve, so an unattended run needs `maint approve {}`", input.target),
+            Evidence::new(format!("the request for {}", input.target), "approval", "missing", "valid"),
+        ),
+        Mode::Observe => (
+            Reason::ObserveMode,
+            "mode is observe, so maint starts no unattended runs; use `maint reboot` to start one manually".to_owned(),
+            Evidence::new("the configuration", "mode", Mode::Observe.as_str(), Mode::Auto.as_str()),
+        ),
+    };
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
-    let message =
-        "mode is observe, so maint starts no unattended runs; use `maint reboot` to start one manually".to_owned();
-    let evidence = Evidence::new("the configuration", "mode", Mode::Observe.as_str(), Mode::Auto.as_str());
-    draft.add(status, Reason::ObserveMode, message, None, vec![evidence]);
+    draft.add(status, reason, message, None, vec![evidence]);
 }
 
 fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {

@@ -24,7 +24,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         .filter(counts)
         .partition(|node| node.condition("Ready").is_some_and(|ready| ready.status == TriState::True));
     let (on_hold, free): (Vec<&Node>, Vec<&Node>) =
-        ready.into_iter().filter(|node| node.unschedulable).partition(|node| is_on_hold(input, node));
+        ready.into_iter().filter(|node| node.unschedulable).partition(|node| has_hold(input, node));
     let (left_over, foreign): (Vec<&Node>, Vec<&Node>) =
         free.into_iter().partition(|node| node.unschedulable_manager.as_deref() == Some(names::FIELD_MANAGER));
     let problem = |nodes: &[&Node], level, (label, what): (&str, &str), next: fn(&str) -> NextStep| {
@@ -46,8 +46,12 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     found.into_iter().flatten().collect()
 }
 
+pub(super) fn is_on_hold(input: &HealthInput<'_>, name: &str) -> bool {
+    input.facts.nodes.good().any(|node| node.metadata.name == name && has_hold(input, node))
+}
+
 /// A hold that cannot be parsed counts as set.
-fn is_on_hold(input: &HealthInput<'_>, node: &Node) -> bool {
+fn has_hold(input: &HealthInput<'_>, node: &Node) -> bool {
     let hold = node.metadata.annotations.get(names::ANNOTATION_HOLD).map(|text| Hold::parse(text));
     hold.is_some_and(|hold| !hold.is_ok_and(|hold| is_expired(hold.until, input.now)))
 }

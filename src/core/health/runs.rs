@@ -7,9 +7,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
-use crate::api::{NextStep, Phase, Reason, Time, Trigger};
+use crate::api::{NextStep, Phase, Time, Trigger};
+use crate::backlog::{FirstRequests, is_overdue};
 use crate::text::{count, list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
@@ -71,24 +73,6 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
     })
 }
 
-/// When the node first needed this reboot. Each failed attempt is followed by a new request for the same boot.
-fn first_requested_at(request: &Maintenance, records: &[Maintenance]) -> Option<Timestamp> {
-    let spec = &request.spec;
-    let is_same = |other: &&Maintenance| {
-        spec.boot_id.is_some() && other.spec.boot_id == spec.boot_id && other.spec.node_name == spec.node_name
-    };
-    records.iter().filter(is_same).chain([request]).filter_map(Maintenance::created).min()
-}
-
-/// Whether this is an unattended request whose node has needed its reboot for more than `days`. 0 means never.
-fn is_overdue(request: &Maintenance, records: &[Maintenance], days: u32, now: Timestamp) -> bool {
-    days > 0
-        && request.phase() == Phase::Pending
-        && request.spec.trigger == Trigger::Unattended
-        && first_requested_at(request, records)
-            .is_some_and(|at| now.duration_since(at).as_secs() > i64::from(days) * DAY)
-}
-
 fn blockers(record: &Maintenance) -> impl Iterator<Item = &FindingRecord> {
     record.status.iter().flat_map(|status| &status.findings).filter(|finding| finding.blocks())
 }
@@ -98,21 +82,21 @@ fn nodes_of(records: &[&Maintenance]) -> String {
 }
 
 fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
-    let days = input.settings.monitor.overdue_days;
-    let mut late: Vec<&Maintenance> =
-        input.records.iter().filter(|record| is_overdue(record, input.records, days, input.now)).collect();
-    late.sort_by_cached_key(|record| first_requested_at(record, input.records));
-    let is_on_hold = |record: &&&Maintenance| blockers(record).any(|one| one.reason == Reason::NodeOnHold.as_str());
-    let (oldest, level) = match late.iter().find(|record| !is_on_hold(record)) {
+    let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::of(input.records));
+    let mut late: Vec<&Maintenance> = input.records.iter().filter(|record| record.phase() == Phase::Pending).collect();
+    late.retain(|record| {
+        record.spec.trigger == Trigger::Unattended
+            && first.since(record).is_some_and(|since| is_overdue(since, input.settings, input.now))
+    });
+    late.sort_by_cached_key(|record| first.since(record));
+    let (oldest, level) = match late.iter().find(|record| !is_on_hold(input, &record.spec.node_name)) {
         Some(record) => (record, Level::Broken),
         None => (late.first()?, Level::Warning),
     };
     let summary = format!("OVERDUE {}: no reboot for more than {}", nodes_of(&late), count(days, "day"));
     let plan = format!("maint plan {}", quoted(&oldest.spec.node_name));
     let next = NextStep::required("To see what it waits for", plan);
-    Some(
-        Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(first_requested_at(oldest, input.records)),
-    )
+    Some(Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(first.since(oldest)))
 }
 
 /// Requests that a gate blocks until the user acts, grouped by reason.

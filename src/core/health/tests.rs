@@ -124,6 +124,15 @@ impl Cluster {
         self.config_maps = vec![json!({"metadata": {"name": "maint-control"}, "data": {"halt": text}})];
     }
 
+    fn hold(&mut self) {
+        self.nodes[1]["metadata"]["annotations"] = json!({"maint.dev/hold": r#"{"by": "a", "reason": "r"}"#});
+    }
+
+    fn breaker(&mut self, state: &Value) {
+        self.settings.breaker.max_failed_runs = 2;
+        self.publish("breaker", state);
+    }
+
     fn check(&mut self, verdict: &str) {
         self.reports.push(json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "MaintenanceReport",
@@ -207,7 +216,12 @@ fn a_request_may_wait_but_not_for_ever() {
         ("longer", |c| c.runs(&[("Pending", 7 * DAY + 1)]), OVERDUE),
         ("a new request for the same boot", |c| c.runs(&[("Cancelled", 8 * DAY), ("Pending", 5)]), OVERDUE),
         ("never overdue", |c| { c.runs(&[("Pending", 99 * DAY)]); c.settings.monitor.overdue_days = 0; }, ""),
-        ("on hold", |c| c.request_blocked_by("NodeOnHold", "no", 8 * DAY), "warning reboot-overdue: maint plan worker2"),
+        ("on hold", |c| { c.hold(); c.runs(&[("Pending", 5)]); }, "warning waits-for-user: maint release worker2"),
+        ("on hold without a request", Cluster::hold, ""),
+        ("on hold for long", |c| { c.hold(); c.runs(&[("Pending", 8 * DAY)]); }, "warning reboot-overdue: maint plan worker2; warning waits-for-user: maint release worker2"),
+        ("not approved", |c| c.run("Pending", "", 5)["approval"] = json!({"valid": false}), "warning waits-for-user: maint approve worker2"),
+        ("approved", |c| c.run("Pending", "", 5)["approval"] = json!({"valid": true}), ""),
+        ("again after each reboot", |c| c.runs(&[("Succeeded", 2 * HOUR), ("Succeeded", HOUR), ("Pending", 5)]), "warning node-repeats: maint explain repeated-reboots"),
         ("blocked for a while", |c| c.request_blocked_by("BackupRunning", "yes", 5), ""),
         ("observed", |c| c.request_blocked_by("ObserveMode", "no", 5), ""),
         ("blocked until the user acts", |c| c.request_blocked_by("HPAConflict", "no", 5), "warning waits-for-user: maint explain HPAConflict"),
@@ -250,6 +264,9 @@ fn the_service_needs_a_leader_and_working_replicas() {
         ("not Ready", |c| c.replica("False", 0, "", DAY), "warning replica-unhealthy: kubectl -n maint describe pod maint-0"),
         ("evicted by a run", |c| { c.replica("False", 0, "", DAY); c.runs(&[("Draining", 5)]); }, ""),
         ("halted", |c| c.halt(&json!({"by": "a", "reason": "r", "since": ago(5)}).to_string()), "warning halted: maint unhalt"),
+        ("an open breaker", |c| c.breaker(&json!({"failedRuns": [], "openedAt": ago(9 * DAY)})), "broken breaker-open: maint breaker reset"),
+        ("an unreadable breaker", |c| c.breaker(&json!({})), "unknown breaker-open: maint breaker reset"),
+        ("a closed breaker", |c| c.breaker(&json!({"failedRuns": []})), ""),
         ("a broken path", |c| c.check("blocked"), "broken check-failed: maint report sweep-1"),
         ("a recovered path", |c| c.check("clear"), ""),
     ]);

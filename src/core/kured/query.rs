@@ -17,7 +17,7 @@ use super::{LockLocations, find_locks, hold, request};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_HOLD, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::record::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Document as _, Halt, Hold, LastQuery, Phase, Status, Time, Trigger, is_expired};
-use crate::config::Settings;
+use crate::config::{Mode, Settings};
 use crate::facts::{Facts, Item, Listed, Node, Observation};
 use crate::mutant;
 
@@ -40,8 +40,6 @@ pub struct KuredQuery<'a> {
     pub records: &'a [Maintenance],
     /// The settings.
     pub settings: &'a Settings,
-    /// The mode: `auto`, `approve` or `observe`. Any other value counts as `observe`.
-    pub mode: &'a str,
     /// The current time.
     pub now: Timestamp,
 }
@@ -175,14 +173,14 @@ fn check_mode(query: &KuredQuery<'_>, record: Option<&Maintenance>) -> Result<()
     if record.is_some_and(|record| record.spec.trigger == Trigger::Manual) {
         return Ok(());
     }
-    match (query.mode, record) {
-        ("auto", _) | ("approve", None) => Ok(()),
-        ("approve", Some(record)) if record.spec.approved.is_some() => Ok(()),
-        ("approve", Some(record)) => {
+    match query.settings.mode {
+        Mode::Auto => Ok(()),
+        // Only the leader decides whether an approval is valid, and it starts no run without one.
+        Mode::Approve => record.filter(|record| record.awaits_approval()).map_or(Ok(()), |record| {
             let name = record.metadata.name.as_deref().unwrap_or_default();
             Err(QueryDecision::deny(format!("approve mode: {} is waiting for `maint approve {name}`", query.node)))
-        }
-        _ => Err(QueryDecision::deny(format!(
+        }),
+        Mode::Observe => Err(QueryDecision::deny(format!(
             "observe mode: reboot request for {} received, but no run starts automatically",
             query.node
         ))),

@@ -6,7 +6,8 @@ use jiff::Timestamp;
 
 use super::{MAX_LABELED_NODES, Metric, count, label};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
-use crate::api::{GateId, Phase, Reason, Status, Time, Trigger, after};
+use crate::api::{GateId, Phase, Reason, Status, Time, Trigger};
+use crate::backlog::{FirstRequests, is_overdue};
 use crate::config::Settings;
 use crate::gates::GATES;
 
@@ -20,8 +21,7 @@ type Decision = (&'static str, &'static str);
 #[derive(Debug, Default)]
 pub struct Runs {
     unfinished: BTreeMap<String, Unfinished>,
-    /// By node, the boot that its latest request is for, and when the first request for that boot was made.
-    requested: BTreeMap<String, (Option<String>, Timestamp)>,
+    requested: FirstRequests,
     decisions: BTreeMap<Decision, i64>,
     results: BTreeMap<Phase, i64>,
     evicted: i64,
@@ -32,7 +32,8 @@ pub struct Runs {
 struct Unfinished {
     node: String,
     phase: Phase,
-    is_unattended: bool,
+    /// For an unattended request, since when its node has waited.
+    waits_since: Option<Timestamp>,
     entered: Option<Timestamp>,
     decision: Option<Decision>,
     /// The gate and status of each finding that did not pass, and since when.
@@ -63,13 +64,7 @@ impl Runs {
         let status = record.status.as_ref().unwrap_or(&empty);
         let entered = status.step_started_at.as_ref().and_then(Time::instant);
         let before = self.unfinished.remove(record.name());
-        if let Some(created) = &record.metadata.creation_timestamp {
-            // A failed attempt is followed by a new request for the same boot, which continues the wait.
-            let is_new = |(boot, _): &(Option<String>, _)| boot.is_none() || *boot != record.spec.boot_id;
-            if before.is_none() && self.requested.get(node).is_none_or(is_new) {
-                self.requested.insert(node.clone(), (record.spec.boot_id.clone(), created.0));
-            }
-        }
+        self.requested.add(record);
         if phase.is_terminal() {
             *self.results.entry(phase).or_default() += 1;
             self.evicted += status.drain.as_ref().map_or(0, |drain| drain.evicted);
@@ -87,8 +82,9 @@ impl Runs {
             Some((finding.gate.parse().ok()?, finding.status.parse().ok()?, since))
         };
         let findings = status.findings.iter().filter_map(finding).collect();
-        let is_unattended = record.spec.trigger == Trigger::Unattended;
-        let run = Unfinished { node: node.clone(), phase, is_unattended, entered, decision, findings };
+        let is_waiting = phase == Phase::Pending && record.spec.trigger == Trigger::Unattended;
+        let waits_since = self.requested.since(record).filter(|_| is_waiting);
+        let run = Unfinished { node: node.clone(), phase, waits_since, entered, decision, findings };
         self.unfinished.insert(record.name().to_owned(), run);
         Vec::new()
     }
@@ -143,13 +139,11 @@ impl Runs {
     }
 
     fn backlog(&self, settings: &Settings, now: Timestamp) -> [Metric; 4] {
-        let waiting = self.unfinished.values().filter(|run| run.phase == Phase::Pending && run.is_unattended);
         let mut waiting: Vec<(Timestamp, &str)> =
-            waiting.filter_map(|run| Some((self.requested.get(&run.node)?.1, run.node.as_str()))).collect();
+            self.unfinished.values().filter_map(|run| Some((run.waits_since?, run.node.as_str()))).collect();
         waiting.sort_unstable();
         waiting.dedup();
-        let limit = i64::from(settings.monitor.overdue_days) * 86_400;
-        let overdue = waiting.iter().filter(|(since, _)| limit > 0 && now > after(*since, limit));
+        let overdue = waiting.iter().filter(|(since, _)| is_overdue(*since, settings, now));
         let age = waiting.first().map_or(0, |(since, _)| now.duration_since(*since).as_secs());
         [
             Metric::single("reboot_backlog", "Nodes that wait for an unattended reboot", Some(waiting.len())),
@@ -173,8 +167,8 @@ fn decision_of(phase: Phase, status: &MaintenanceStatus) -> Decision {
     let reason = finding.reason.parse().unwrap_or(Reason::ObservationMalformed);
     let decision = match reason {
         Reason::Halted => "halt",
-        Reason::NodeOnHold => "skip",
-        _ if finding.gate == GateId::Window.as_str() || reason == Reason::ObserveMode => "skip",
+        Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired => "skip",
+        _ if finding.gate == GateId::Window.as_str() => "skip",
         _ if finding.status == Status::Unknown.as_str() => "unknown",
         _ => "block",
     };

@@ -74,6 +74,7 @@ fn a_new_leader_exports_the_same_totals_and_backlog() {
 fn each_change_of_a_decision_is_counted_once() {
     let rows = [
         (waiting("window", "block", "OutsideWindow"), ["skip", "OutsideWindow"]),
+        (waiting("control", "block", "ApprovalRequired"), ["skip", "ApprovalRequired"]),
         (waiting("control", "block", "Halted"), ["halt", "Halted"]),
         (waiting("alerts", "unknown", "ObservationFailed"), ["unknown", "ObservationFailed"]),
         (waiting("alerts", "block", "any text"), ["block", "ObservationMalformed"]),
@@ -122,7 +123,31 @@ fn what_was_not_read_is_not_exported_as_healthy() {
     let metrics = of_cluster(&case.facts, &case.settings, now());
     assert_eq!((value(&metrics, "nodes_unavailable", &[]), value(&metrics, "halted", &[])), (Some(1), Some(0)));
     let metrics = of_cluster(&Facts::default(), &case.settings, now());
-    for name in ["nodes_unavailable", "halted", "kured_lock_stuck", "poll_timestamp_seconds"] {
+    for name in [
+        "nodes_unavailable",
+        "halted",
+        "breaker_open",
+        "approvals_waiting",
+        "kured_lock_stuck",
+        "poll_timestamp_seconds",
+    ] {
         assert_eq!(value(&metrics, name, &[]), None, "{name}");
+    }
+}
+
+#[test]
+fn the_breaker_and_the_requests_that_need_the_user() {
+    let failed = |age| json!({"phase": "Failed", "stepStartedAt": ago(age), "node": {}});
+    let records = [record("n1-1", 99, failed(90)), record("n1-2", 80, failed(70)), record("n1-3", 60, Value::Null)];
+    let mut world = World::healthy();
+    *world.of(SourceId::Maintenances) = records.iter().map(|record| json!(record)).collect();
+    let names = ["breaker_open", "breaker_failed_runs", "approvals_waiting", "nodes_repeating"];
+    for (limit, mode, expected) in
+        [(0, Mode::Auto, [0, 0, 0, 1]), (3, Mode::Auto, [0, 2, 0, 1]), (2, Mode::Approve, [1, 2, 1, 1])]
+    {
+        let mut case = world.case();
+        (case.settings.breaker.max_failed_runs, case.settings.mode) = (limit, mode);
+        let metrics = of_cluster(&case.facts, &case.settings, now());
+        assert_eq!(names.map(|name| value(&metrics, name, &[])), expected.map(Some), "{limit}");
     }
 }

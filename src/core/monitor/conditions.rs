@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::Input;
 use crate::api::{Phase, Reason, Trigger};
+use crate::breaker::Breaker;
 use crate::config::Mode;
 use crate::facts::{Item, Maintenance, Node, TriState};
 use crate::gates::NO_NODE;
@@ -49,8 +50,14 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
         return Vec::new();
     }
     let is_halted = input.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
+    let is_closed = Breaker::of(input.facts, input.settings, input.now).is_ok_and(|breaker| !breaker.is_open());
     let is_expected = |run: &&Maintenance| {
-        let may_start = !is_halted && (run.trigger == Trigger::Manual || input.settings.mode != Mode::Observe);
+        let mode_allows = match input.settings.mode {
+            Mode::Observe => false,
+            Mode::Approve => run.approved,
+            Mode::Auto => true,
+        };
+        let may_start = !is_halted && (run.trigger == Trigger::Manual || (mode_allows && is_closed));
         input.settings.monitor.node_conditions
             && input.settings.monitor.is_enabled()
             && (run.in_flight() || (run.phase == Phase::Pending && may_start))

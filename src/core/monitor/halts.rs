@@ -40,10 +40,8 @@ fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option
         Err(error) => (format!("the halt {error}"), None, None),
     };
     let mut update = reports::open_or_new(input, ReportKind::Halt);
-    // With a name that depends only on the halt, a delayed request cannot create a second report.
-    let name = since.map(|since| reports::name(ReportKind::Halt, since));
-    if update.0.metadata.uid.is_none() && name.is_some() && input.reports.iter().all(|one| one.metadata.name != name) {
-        update.0.metadata.name = name;
+    if let Some(since) = since {
+        reports::name_after(&mut update, ReportKind::Halt, since, input);
     }
     let check = update.1.check.get_or_insert_default();
     let (told, deadline) = (vec![since.map(Time::from).unwrap_or_default().to_string()], until.map(Time::from));

@@ -9,6 +9,9 @@ use crate::api::record::{
 use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::notification::{self, Notification};
 
+/// The kinds of report that the monitor writes.
+const KINDS: [ReportKind; 5] =
+    [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Halt, ReportKind::Dns, ReportKind::Breaker];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
 /// Maximum failure notifications per report. Reminders and the recovery notification are always sent.
@@ -21,10 +24,7 @@ pub(super) type Update = (MaintenanceReport, MaintenanceReportStatus);
 
 /// Whether the monitor writes this kind of report.
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
-    matches!(
-        report.spec.kind.parse(),
-        Ok(ReportKind::PostCheck | ReportKind::Sweep | ReportKind::Halt | ReportKind::Dns)
-    )
+    report.spec.kind.parse().is_ok_and(|kind| KINDS.contains(&kind))
 }
 
 /// The report's verdict, or `None` while it is running. An unrecognized value counts as unknown.
@@ -65,6 +65,14 @@ pub(super) fn open_or_new(input: &Input<'_>, kind: ReportKind) -> Update {
     });
     let status = report.status.clone().unwrap_or_default();
     (report, status)
+}
+
+/// Names a new report after the start of its subject, so that a delayed request cannot create a second report.
+pub(super) fn name_after((report, _): &mut Update, kind: ReportKind, since: Timestamp, input: &Input<'_>) {
+    let name = Some(name(kind, since));
+    if report.metadata.uid.is_none() && input.reports.iter().all(|one| one.metadata.name != name) {
+        report.metadata.name = name;
+    }
 }
 
 pub(super) fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -> MaintenanceReportStatus {
@@ -116,7 +124,7 @@ pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new:
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
     let is_expired =
         |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
-    [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Halt, ReportKind::Dns].into_iter().find_map(|kind| {
+    KINDS.into_iter().find_map(|kind| {
         let mut clear: Vec<_> =
             of_kind(input.reports, kind).filter(|one| verdict_of(one) == Some(Verdict::Clear)).collect();
         clear.sort_by_key(|report| &report.metadata.creation_timestamp);

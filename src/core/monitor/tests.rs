@@ -1,5 +1,6 @@
 //! Tests of the monitor on sequences of cluster observations. `maint-sim` simulates full power cycles.
 
+mod breaker;
 mod conditions;
 mod dns;
 

@@ -2,10 +2,11 @@
 
 use super::run::{Run, Target};
 use crate::api::record::OutboxEntry;
-use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, next_steps};
+use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger, next_steps};
 use crate::config::Severity;
 use crate::mutant;
 use crate::notification::{self, Notification};
+use crate::repeats::Repeats;
 use crate::text::{count, duration};
 
 /// Seconds until the first reminder of a go, which is valid only for the return timeout.
@@ -67,6 +68,21 @@ impl Run<'_> {
             .line(first)
             .command(self.show_command());
         self.notify(started);
+    }
+
+    /// Reports, once per request, that the earlier runs of its node were in vain.
+    pub(super) fn notify_repeat(&mut self) {
+        if self.trigger() == Trigger::Manual || self.open_notifications(MessageKind::Repeat).next().is_some() {
+            return;
+        }
+        let node = self.node_name();
+        let Some(why) = Repeats::of(self.input.facts, self.input.now).describe(node) else { return };
+        let repeat =
+            Notification::new(MessageKind::Repeat, Severity::Warning, format!("{node} keeps requesting a reboot"))
+                .line(format!("{node} {why}"))
+                .line("other nodes go first")
+                .next_step(Repeats::next_step());
+        self.notify(repeat);
     }
 
     /// Tells the user to perform the action. The run is committed, and the instruction lasts until its deadline.

@@ -3,7 +3,7 @@
 use super::persist::records_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, grant, kured_commit, queue, sentinel, waited};
+use super::{Effect, approval, grant, kured_commit, queue, sentinel, waited};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
 use crate::api::{Action, Lenient, Moment, Outcome, Phase, Strategy, Time, Trigger, UnknownName, after};
 use crate::config::Scope;
@@ -71,7 +71,12 @@ pub(super) fn step(run: &mut Run<'_>) {
     if node.boot_id.is_empty() {
         return wait_or_time_out(run, "the node reports no boot ID, so a reboot cannot be verified");
     }
+    run.notify_repeat();
+    let unapproved = approval::update(run, node);
     let findings = run.findings(Moment::Start);
+    if let Some(window) = &unapproved {
+        approval::ask(run, window, &findings);
+    }
     let changed = run.store_findings(&findings);
     if let Some(worst) = Run::worst(&findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);

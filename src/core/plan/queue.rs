@@ -8,12 +8,13 @@
 use super::run::Run;
 use crate::api::{GateId, Phase, Reason, Trigger, after};
 use crate::facts::{Item, Maintenance, Source};
+use crate::repeats::{Rank, Repeats};
 
 /// How long after the end of a run its block can still be in another request's status. Two polls in an open window.
 const STALE_BLOCK_SECONDS: i64 = 60;
 
-/// The sort key of a request: the leader's node last, then by age, then by name.
-pub(crate) type QueueKey<'a> = (bool, Option<jiff::Timestamp>, &'a str);
+/// The sort key of a request: nodes that repeat last, before them the leader's node, then by age, then by name.
+pub(crate) type QueueKey<'a> = (Rank, bool, Option<jiff::Timestamp>, &'a str);
 
 /// Why this request must wait in the queue, if so. Manual requests never wait.
 pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
@@ -26,6 +27,8 @@ pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
     let leader = run.input.placement.map(|seat| seat.node.as_str());
     let ended = run.input.facts.maintenances.good().filter(|one| one.phase.get().is_ok_and(Phase::is_terminal));
     let just_ended = ended.filter_map(|one| one.step_started).any(|at| run.input.now < after(at, STALE_BLOCK_SECONDS));
+    let repeats = Repeats::of(run.input.facts, run.input.now);
+    let key_of = |one| key_of(one, leader, &repeats);
     let mut own = None;
     let mut first: Option<&Maintenance> = None;
     for item in items {
@@ -34,20 +37,20 @@ pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
             Item::Malformed(bad) => return Some(format!("{} is malformed and may be ahead in the queue", bad.object)),
         };
         if one.metadata.name == run.name() {
-            own = Some(key_of(one, leader));
-        } else if is_queued(one, just_ended) && first.is_none_or(|first| key_of(one, leader) < key_of(first, leader)) {
+            own = Some(key_of(one));
+        } else if is_queued(one, just_ended) && first.is_none_or(|first| key_of(one) < key_of(first)) {
             first = Some(one);
         }
     }
     let Some(own) = own else { return Some("this Maintenance is not listed by the API yet".to_owned()) };
-    first.filter(|first| key_of(first, leader) < own).map(|first| {
+    first.filter(|first| key_of(*first) < own).map(|first| {
         let (node, name) = (&first.node_name, &first.metadata.name);
         format!("{node} is ahead in the queue ({name})")
     })
 }
 
-fn key_of<'a>(one: &'a Maintenance, leader: Option<&str>) -> QueueKey<'a> {
-    queue_key(&one.node_name, one.created, &one.metadata.name, leader)
+fn key_of<'a>(one: &'a Maintenance, leader: Option<&str>, repeats: &Repeats<'_>) -> QueueKey<'a> {
+    queue_key(&one.node_name, one.created, &one.metadata.name, leader, repeats)
 }
 
 /// The sort key of a request. `leader` is the node that runs the leader's pod.
@@ -56,8 +59,9 @@ pub(crate) fn queue_key<'a>(
     created: Option<jiff::Timestamp>,
     name: &'a str,
     leader: Option<&str>,
+    repeats: &Repeats<'_>,
 ) -> QueueKey<'a> {
-    (leader == Some(node), created, name)
+    (repeats.rank(node), leader == Some(node), created, name)
 }
 
 /// Whether this is an unattended request that is not blocked, or whose status still shows a run that has just ended.

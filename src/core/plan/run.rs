@@ -251,6 +251,7 @@ impl<'a> Run<'a> {
                 .as_ref()
                 .map(|window| HardStop { occurrence: window.opening.clone(), at: window.ends_at.instant() }),
             leader_on_target: self.input.placement.map(|_| self.leader_position() == LeaderPosition::Stuck),
+            is_approved: self.status.approval.as_ref().is_some_and(|approval| approval.valid),
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod after_commit;
 mod api;
+mod approval;
 mod before_commit;
 mod blocked;
 mod canary;

@@ -33,7 +33,7 @@ pub(super) fn record(run: &mut Run<'_>, open: &Open, why: &str) {
 }
 
 fn needs_action(finding: &FindingRecord) -> bool {
-    finding.reason != Reason::ObserveMode.as_str()
+    !matches!(finding.reason.parse(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
         && finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
 }
 
@@ -42,6 +42,8 @@ fn rank(finding: &FindingRecord) -> u8 {
     match (finding.gate.parse(), finding.reason.parse()) {
         (_, Ok(Reason::ObserveMode)) => 7,
         _ if finding.status != Status::Block.as_str() => 6,
+        // An approval lapses when the window is used up, which is then the cause.
+        (_, Ok(Reason::ApprovalRequired)) => 4,
         (Ok(GateId::Control), _) => 0,
         (_, Ok(Reason::WindowStopped)) => 1,
         _ if needs_action(finding) => 2,

@@ -8,6 +8,7 @@ use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
 use crate::plan::{QueueKey, queue_key};
+use crate::repeats::Repeats;
 use crate::requests::triggers_of;
 
 /// A node that would be maintained.
@@ -75,7 +76,8 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         let free = |name: &&String| !in_flight.iter().any(|run| run.node == **name);
         nodes = all.iter().filter(free).map(|name| without_request(name)).collect();
     }
-    nodes.sort_by(|a, b| sort_key(input, a).cmp(&sort_key(input, b)));
+    let repeats = Repeats::of(input.facts, input.now);
+    nodes.sort_by(|a, b| sort_key(input, &repeats, a).cmp(&sort_key(input, &repeats, b)));
     Candidates { nodes, requested, unknown, in_flight }
 }
 
@@ -112,10 +114,10 @@ fn without_request(name: &str) -> Candidate {
 }
 
 /// Sorts manual requests first, because they are not queued, and the rest in queue order.
-fn sort_key<'a>(input: &Input<'_>, one: &'a Candidate) -> (bool, QueueKey<'a>) {
+fn sort_key<'a>(input: &Input<'_>, repeats: &Repeats<'_>, one: &'a Candidate) -> (bool, QueueKey<'a>) {
     let name = one.record.as_ref().unwrap_or(&one.node);
     // A request without a Maintenance counts as created now. A Maintenance without a creation time is the oldest, as in
     // the queue.
     let since = if one.record.is_some() { one.since } else { Some(input.now) };
-    (!one.manual, queue_key(&one.node, since, name, input.leader))
+    (!one.manual, queue_key(&one.node, since, name, input.leader, repeats))
 }

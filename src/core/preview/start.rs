@@ -26,7 +26,7 @@ crate::api::names! {
 pub struct StartTime {
     /// The category.
     pub when: Begin,
-    /// Whether it starts without an operator. False in mode `observe`.
+    /// Whether it starts without an operator. False in mode `observe`, and without a needed approval.
     pub by_itself: bool,
     /// The window occurrence in which it starts: window name and date.
     pub opening: Option<String>,
@@ -44,7 +44,7 @@ impl StartTime {
     }
 }
 
-pub(super) fn start_time(input: &Input<'_>, trigger: Trigger, findings: &[Finding]) -> StartTime {
+pub(super) fn start_time(input: &Input<'_>, trigger: Trigger, is_approved: bool, findings: &[Finding]) -> StartTime {
     let at = input.at.unwrap_or(input.now);
     if trigger == Trigger::Manual {
         let message = "as soon as the gates pass: windows do not apply to manual runs".to_owned();
@@ -56,9 +56,14 @@ pub(super) fn start_time(input: &Input<'_>, trigger: Trigger, findings: &[Findin
         return StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) };
     }
     let mut begins = in_windows(settings, at, is_window_blocked(findings));
-    if settings.mode == Mode::Observe {
+    let obstacle = match settings.mode {
+        Mode::Observe => Some("nothing starts automatically in mode observe"),
+        Mode::Approve if !is_approved => Some("it needs an approval first"),
+        Mode::Approve | Mode::Auto => None,
+    };
+    if let Some(obstacle) = obstacle {
         begins.by_itself = false;
-        begins.message = format!("{}; however, nothing starts automatically in mode observe", begins.message);
+        begins.message = format!("{}; however, {obstacle}", begins.message);
     }
     begins
 }

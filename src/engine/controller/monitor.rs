@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::Moment;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
+use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
 use maint_core::report::events;
 use maint_core::state::ObservedState;
 use maint_core::state::receivers::ReceiverKeys;
-use maint_core::{metrics, retention};
+use maint_core::{breaker, metrics, retention};
 use tokio::sync::Notify;
 
 use super::housekeeping::Housekeeping;
@@ -19,13 +19,13 @@ use super::records::Records;
 use super::report_outboxes::ReportOutboxes;
 use super::watch::{WatchTarget, Watches, watch};
 use super::{Ports, ReportContext, Sinks};
-use crate::execute::WriteError;
+use crate::execute::{Fenced, StateWrite, WriteError};
 use crate::metrics::Group;
 use crate::ports::{Observe, Wanted};
 
 /// Delay after a failure to record a delivery.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
-/// Delay after a node changed while its conditions were written.
+/// Delay after a node changed while its conditions were written, or after the circuit breaker could not be stored.
 const CONFLICT_DELAY: Duration = Duration::from_secs(5);
 /// Minimum interval between polls.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ pub struct Monitor<O, F, R> {
     pub sinks: Sinks,
 }
 
-impl<O: Observe, F, R: Records + RebootRequests> Monitor<O, F, R> {
+impl<O: Observe, F: Fenced, R: Records + RebootRequests> Monitor<O, F, R> {
     /// Runs until it is dropped.
     pub async fn run(self) {
         let servers_changed = Notify::new();
@@ -137,6 +137,7 @@ impl<O: Observe, F, R: Records + RebootRequests> Monitor<O, F, R> {
             ));
         }
         memory.retain_outages(&next);
+        let is_stored = self.store_breaker(step.breaker.as_ref()).await;
         self.mark_verified(&step.verified_boots).await;
         for (report, status) in &step.reports {
             self.write(report, status).await?;
@@ -149,8 +150,24 @@ impl<O: Observe, F, R: Records + RebootRequests> Monitor<O, F, R> {
         housekeeping.requests.update(&self.ports.records, &self.context, &facts, settings).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
-        housekeeping.delete(&self.context, &retention::expired_runs(&facts, settings, now), &expired).await;
-        Ok(if has_conflict { step.next_poll_in.min(CONFLICT_DELAY) } else { step.next_poll_in })
+        // A run that the breaker has not stored must stay.
+        let runs = if is_stored { retention::expired_runs(&facts, settings, now) } else { Vec::new() };
+        housekeeping.delete(&self.context, &runs, &expired).await;
+        Ok(if has_conflict || !is_stored { step.next_poll_in.min(CONFLICT_DELAY) } else { step.next_poll_in })
+    }
+
+    /// Returns whether the stored circuit breaker is up to date.
+    async fn store_breaker(&self, update: Option<&breaker::Update>) -> bool {
+        let Some(breaker::Update { resource_version, text }) = update.cloned() else { return true };
+        let write = StateWrite { resource_version, data: [(names::STATE_BREAKER_KEY, text)].into() };
+        match self.ports.fenced.write_state(&self.context.guard, &write).await {
+            Ok(()) => true,
+            Err(WriteError::Conflict(_)) => false,
+            Err(error) => {
+                tracing::warn!(category = error.category(), %error, "failed to store the circuit breaker");
+                false
+            }
+        }
     }
 
     async fn write(&self, report: &MaintenanceReport, status: &MaintenanceReportStatus) -> Result<(), WriteError> {

@@ -29,7 +29,7 @@ pub struct Sinks {
     pub receiver_keys: mpsc::Sender<ReceiverKeys>,
     /// The values that `/metrics` exports.
     pub metrics: Arc<Metrics>,
-    /// Wakes the monitor when the conditions of a node may have changed.
+    /// Wakes the monitor when the conditions of a node or the circuit breaker may have changed.
     pub run_changed: Arc<Notify>,
 }
 
@@ -67,7 +67,7 @@ impl Recorder {
         let Some(status) = &record.status else { return };
         self.sinks.metrics.update_runs(|runs| runs.observe(record));
         log_changes(old, status);
-        if old.is_none_or(|old| old.phase != status.phase) && changes_conditions(record.phase()) {
+        if old.is_none_or(|old| old.phase != status.phase) && concerns_monitor(record.phase()) {
             self.sinks.run_changed.notify_one();
         }
         for note in events::changes(record, old, status) {
@@ -86,9 +86,10 @@ impl Recorder {
     }
 }
 
-/// Whether entering this phase usually sets or removes a node condition.
-const fn changes_conditions(phase: Phase) -> bool {
-    matches!(phase, Phase::Pending | Phase::Draining | Phase::Acting | Phase::Settling) || phase.is_terminal()
+/// Whether entering this phase usually changes a node condition or the circuit breaker.
+const fn concerns_monitor(phase: Phase) -> bool {
+    matches!(phase, Phase::Pending | Phase::Draining | Phase::Acting | Phase::Settling | Phase::Held)
+        || phase.is_terminal()
 }
 
 /// Logs the gates that started or stopped blocking, and the new entries of the timeline.

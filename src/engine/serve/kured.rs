@@ -134,7 +134,6 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
             facts: &view.facts,
             records,
             settings: &self.settings,
-            mode: self.settings.mode.as_str(),
             now: self.env.clock.now(),
         });
         (answer, view)

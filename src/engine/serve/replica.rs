@@ -278,7 +278,7 @@ where
         let reporter =
             Reporter { ports: Arc::clone(&ports), context: context.clone(), settings: Arc::clone(&settings) };
         let mut tasks = vec![self.env.tasks.spawn(reporter.run())];
-        if settings.monitor.is_enabled() || settings.retention.days > 0 {
+        if settings.monitor.is_enabled() || settings.retention.days > 0 || !settings.breaker.is_off() {
             let (watches, sinks) = (self.watches.clone(), aside.clone());
             tasks.push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, sinks }.run()));
         } else {

@@ -132,6 +132,16 @@ impl<'a> Person<'a> {
         }
     }
 
+    /// Acts like `maint breaker reset`.
+    pub async fn reset_breaker(&self) {
+        let now = Time::from(self.sim.cluster.clock().now());
+        let reset = json!({"by": self.name, "at": now, "through": now});
+        let key = maint_core::api::names::CONTROL_BREAKER_RESET_KEY;
+        while self.requests.set_control(key, Some(&reset)).await.is_err() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
     /// Sets or clears the halt.
     pub async fn set_halt(&self, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());

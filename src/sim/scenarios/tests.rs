@@ -10,6 +10,7 @@ mod queries;
 mod scenarios;
 mod seeds;
 mod transports;
+mod unattended;
 mod with_kured;
 
 use std::collections::BTreeMap;

@@ -44,6 +44,7 @@ const ALERTS: &[(&str, Series, Series)] = &[
         &["nodes_unavailable=1", "run_phase{phase='Pending'}=2", "run_phase{phase='Draining'}=0"],
         &["nodes_unavailable=1", "run_phase{phase='Draining'}=1"],
     ),
+    ("MaintBreakerOpen", &["breaker_open=1"], &["breaker_open=0", "breaker_failed_runs=1"]),
     ("MaintRebootOverdue", &["reboots_overdue=1"], &["reboots_overdue=0", "reboot_backlog=3"]),
     (
         "MaintGateUnknown",

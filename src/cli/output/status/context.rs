@@ -8,6 +8,7 @@ use maint_core::api::{Phase, Status, Trigger};
 use maint_core::config::Mode;
 use maint_core::facts::{Facts, Item, Observation};
 use maint_core::kured::{LockLocations, find_locks, inspect_lock};
+use maint_core::repeats::Repeats;
 
 use super::super::lock::LockEntryReport;
 use super::super::{Clock, WindowsReport, format_age};
@@ -73,23 +74,23 @@ pub(super) fn schedule_line(schedule: Option<&WindowsReport>) -> (Status, String
             Status::Warn,
             format!("mode observe: no unattended run starts, and kured is blocked; window status {windows}"),
         ),
-        Mode::Auto => (severity, format!("mode auto; window status {windows}")),
+        mode @ (Mode::Approve | Mode::Auto) => (severity, format!("mode {mode}; window status {windows}")),
     }
 }
 
 /// Returns the queue position, starting at 1, of each unattended request that is not blocked. The oldest starts first.
 /// The leader's own node goes last regardless of age, which its status message explains.
-pub(super) fn queue_positions(records: &[Maintenance]) -> Vec<(&str, usize)> {
+pub(super) fn queue_positions<'a>(records: &'a [Maintenance], repeats: &Repeats<'_>) -> Vec<(&'a str, usize)> {
     let mut waiting: Vec<_> = records
         .iter()
         .filter(|record| is_unattended_request(record) && !is_skipped(record))
         .map(|record| {
             let created = record.metadata.creation_timestamp.as_ref().map(|time| time.0);
-            (created, record.metadata.name.as_deref().unwrap_or_default())
+            (repeats.rank(&record.spec.node_name), created, record.metadata.name.as_deref().unwrap_or_default())
         })
         .collect();
     waiting.sort_unstable();
-    waiting.into_iter().enumerate().map(|(index, (_, name))| (name, index + 1)).collect()
+    waiting.into_iter().enumerate().map(|(index, (.., name))| (name, index + 1)).collect()
 }
 
 /// Whether this is a pending unattended request.

@@ -19,6 +19,8 @@ names! {
         Halt = "halt",
         /// A fault of cluster DNS outside a run, tracked until it recovers.
         Dns = "dns",
+        /// The circuit breaker, from its opening to its reset.
+        Breaker = "breaker",
     }
 }
 

@@ -13,7 +13,7 @@ use crate::api::Time;
 pub struct OutboxEntry {
     /// A stable ID that receivers can use to drop duplicates.
     pub id: String,
-    /// `started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix`, `incident` or `halt`.
+    /// The subject, such as `started`, `go`, `backed-out`, `held`, `finished` or `report`.
     pub kind: String,
     /// `info`, `warning` or `critical`.
     pub severity: String,

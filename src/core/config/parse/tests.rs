@@ -91,7 +91,7 @@ min_replicas = \"2\"
 #[test]
 fn reports_all_errors_in_arrays_of_tables() {
     let text = "\
-mode = \"approve\"
+mode = \"manual\"
 [[windows]]
 name = \"night\"
 days = [\"mon\", \"tus\"]
@@ -114,7 +114,7 @@ name = \"ops\"
 url = \"https://x\"
 ";
     let expected = [
-        "maint.toml:1:8: unknown mode `approve`",
+        "maint.toml:1:8: unknown mode `manual`",
         "maint.toml:4:8: unknown weekday `tus`",
         "maint.toml:5:9: `25:00` is not a valid time of day, expected HH:MM from 00:00 to 23:59",
         "maint.toml:7:8: unknown time zone `Europe/Berln`",

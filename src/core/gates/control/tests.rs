@@ -500,3 +500,25 @@ fn observe_mode_blocks_unattended_starts() {
         assert_eq!((finding.status, finding.reason), (status, reason), "{row}: {finding:?}");
     }
 }
+
+#[test]
+fn approve_mode_blocks_unattended_starts_without_an_approval() {
+    // Whether the run is approved, whether the stored request is, and the status.
+    let rows = [
+        (Some(false), true, Status::Block),
+        (Some(true), false, Status::Pass),
+        (None, false, Status::Warn),
+        (None, true, Status::Pass),
+    ];
+    for (run, stored, status) in rows {
+        let mut case = Case { trigger: Trigger::Unattended, ..case(Moment::Start) };
+        case.settings.mode = Mode::Approve;
+        case.run = run.map(|is_approved| RunContext { is_approved, ..RunContext::default() });
+        case.facts.maintenances = good(&[json!({
+            "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"approval": {"valid": stored}},
+        })]);
+        let finding = case.evaluate(&GATE);
+        let reason = if status == Status::Pass { Reason::Passed } else { Reason::ApprovalRequired };
+        assert_eq!((finding.status, finding.reason), (status, reason), "{run:?} {stored}: {finding:?}");
+    }
+}

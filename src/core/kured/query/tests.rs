@@ -14,7 +14,7 @@ struct Case {
     lock: Option<String>,
     args: Vec<&'static str>,
     control: Value,
-    mode: &'static str,
+    mode: Mode,
     facts: Option<fn(&mut Facts)>,
 }
 
@@ -34,7 +34,16 @@ impl Default for Case {
                 "kured": {"askEpoch": 1},
             },
         });
-        Self { node, record, others: vec![], lock: None, args: vec![], control: json!({}), mode: "auto", facts: None }
+        Self {
+            node,
+            record,
+            others: vec![],
+            lock: None,
+            args: vec![],
+            control: json!({}),
+            mode: Mode::Auto,
+            facts: None,
+        }
     }
 }
 
@@ -66,8 +75,7 @@ impl Case {
             node: "worker2",
             facts: &facts,
             records: &records,
-            settings: &Settings::default(),
-            mode: self.mode,
+            settings: &Settings { mode: self.mode, ..Settings::default() },
             now: now(),
         })
     }
@@ -259,15 +267,18 @@ const DENIED: &[Row] = &[
     ),
     (
         "observe",
-        |c| c.mode = "observe",
+        |c| c.mode = Mode::Observe,
         "observe mode: reboot request for worker2 received, but no run starts automatically",
     ),
     (
-        "an unknown mode",
-        |c| c.mode = "",
-        "observe mode: reboot request for worker2 received, but no run starts automatically",
+        "an approval that has lapsed",
+        |c| {
+            c.mode = Mode::Approve;
+            c.record["spec"]["approved"] = json!({"by": "anna", "at": ago(60)});
+            *c.status() = json!({"phase": "Pending", "approval": {"valid": false}});
+        },
+        "approve mode: worker2 is waiting for `maint approve worker2-a-1`",
     ),
-    ("approve", |c| c.mode = "approve", "approve mode: worker2 is waiting for `maint approve worker2-a-1`"),
     (
         "Pending",
         |c| {
@@ -381,11 +392,11 @@ fn allows_when_all_preconditions_hold() {
         }),
         ("a manual run in any mode", |c| {
             c.record["spec"]["trigger"] = json!("manual");
-            c.mode = "observe";
+            c.mode = Mode::Observe;
         }),
         ("approved", |c| {
-            c.mode = "approve";
-            c.record["spec"]["approved"] = json!({"by": "anna", "at": ago(60)});
+            c.mode = Mode::Approve;
+            c.status()["approval"] = json!({"valid": true});
         }),
         ("an expired halt", |c| {
             let halt = json!({"by": "a", "reason": "b", "since": ago(60), "until": ago(1)}).to_string();

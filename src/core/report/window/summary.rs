@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
-use crate::api::{MessageKind, NextStep};
+use crate::api::{MessageKind, NextStep, Reason, approve_command};
 use crate::config::Severity;
 use crate::notification::{Notification, clauses, earlier_hold, kernel_change};
 use crate::text::{count, duration, list, sanitize};
@@ -108,7 +108,11 @@ pub(super) fn notification(
     let stuck = results.skipped.iter().map(|one| &one.reported).find(|one| one.needs_action);
     let step = others.iter().find_map(|run| run.record.next_steps().into_iter().next());
     let of_stuck = stuck.map(|one| NextStep::required("Fix the cause; see", format!("maint explain {}", one.reason)));
-    let step = step.into_iter().chain(of_stuck).min_by_key(|step| !step.required);
+    let unapproved = results.skipped.iter().filter(|one| one.reported.reason == Reason::ApprovalRequired.as_str());
+    let unapproved: Vec<String> = unapproved.map(|one| one.reported.node.clone()).collect();
+    let approve =
+        (!unapproved.is_empty()).then(|| NextStep::optional("For the next window", approve_command(&unapproved)));
+    let step = step.into_iter().chain(of_stuck).chain(approve).min_by_key(|step| !step.required);
     let is_problem = verdict == WindowVerdict::Attention || stuck.is_some();
     let severity = if is_problem { Severity::Warning } else { Severity::Info };
     let report = Notification::new(MessageKind::Report, severity, headline(results))

@@ -1,0 +1,92 @@
+//! `maint breaker`: shows or resets the circuit breaker.
+
+use clap::Subcommand;
+use maint_core::api::{SourceId, Status, names};
+use maint_core::breaker::{self, Breaker as State, Reset, Unreadable};
+use maint_core::facts::Facts;
+use maint_core::text::count;
+use serde_json::json;
+
+use crate::cli::cluster::{Permission, Requester, Session, explain};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
+
+/// The subcommands of `breaker`.
+#[derive(Debug, Subcommand)]
+pub enum Breaker {
+    /// Show whether the breaker is open, and the runs that it counts
+    Status,
+    /// Close the breaker and restart its count, so that unattended runs start again
+    Reset(Requester),
+}
+
+impl Breaker {
+    /// Runs the subcommand. `status` exits with 3 if the breaker is open, and with 4 if it is unreadable.
+    /// Fails if the runs or the ConfigMaps cannot be read, or the API server rejects the write.
+    pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
+        match self {
+            Self::Status => status(common).await,
+            Self::Reset(who) => reset(who.name()?, common).await,
+        }
+    }
+}
+
+async fn read(session: &Session) -> Result<Facts, Failure> {
+    let facts = session.facts(&[SourceId::ConfigMaps, SourceId::Maintenances]).await;
+    let text = "cannot read the runs or maint's ConfigMaps\n  hint: maint status".to_owned();
+    if breaker::is_known(&facts) { Ok(facts) } else { Err(Failure { exit: Exit::Unknown, text }) }
+}
+
+async fn status(common: &Common) -> anyhow::Result<Exit> {
+    let session = Session::open(common).await?;
+    let state = State::of(&read(&session).await?, &session.settings, session.now());
+    let limit = session.settings.breaker.max_failed_runs;
+    let (word, status, exit) = classify(&state, limit);
+    let runs = state.as_ref().map(|state| state.failed_runs.as_slice()).unwrap_or_default();
+    let message = match &state {
+        Err(error) => format!("no unattended run starts: {error}"),
+        Ok(state) if state.is_open() => format!("no unattended run starts after {}", count(runs.len(), "failed run")),
+        Ok(_) if limit == 0 => "`[breaker] max_failed_runs` is 0".to_owned(),
+        Ok(_) => format!("{} in a row (limit {limit})", count(runs.len(), "failed run")),
+    };
+    match common.output {
+        Output::Text => {
+            let style = common.style();
+            let mut lines = vec![format!("{}: {message}", word.to_uppercase())];
+            lines.extend(runs.iter().map(|run| format!("  {} {run}: maint show {}", run.at, run.record)));
+            lines.extend((exit != Exit::Success).then(|| format!("  {}", breaker::next_step())));
+            let text: String = lines.iter().map(|line| terminal::line(line)).collect();
+            terminal::stdout(&format!("{} {text}", style.mark(status)))?;
+        }
+        Output::Json => terminal::json(&json!({
+            "apiVersion": names::OUTPUT_API_VERSION, "kind": "Breaker", "state": word, "message": message,
+            "maxFailedRuns": limit, "failedRuns": runs, "openedAt": state.as_ref().ok().and_then(|state| state.opened_at),
+        }))?,
+    }
+    Ok(exit)
+}
+
+const fn classify(state: &Result<State, Unreadable>, limit: usize) -> (&'static str, Status, Exit) {
+    match state {
+        Err(_) => ("unreadable", Status::Unknown, Exit::Unknown),
+        Ok(state) if state.is_open() => ("open", Status::Block, Exit::Blocked),
+        Ok(_) if limit == 0 => ("off", Status::NotApplicable, Exit::Success),
+        Ok(_) => ("closed", Status::Pass, Exit::Success),
+    }
+}
+
+/// Writes the reset even if the breaker seems closed or off, because the leader's settings may differ from these.
+async fn reset(by: String, common: &Common) -> anyhow::Result<Exit> {
+    let session = Session::open_for_writes(common).await?;
+    let (facts, settings, now) = (read(&session).await?, &session.settings, session.now());
+    let (was, ..) = classify(&State::of(&facts, settings, now), settings.breaker.max_failed_runs);
+    let reset = json!(Reset::new(&facts, settings, by, now));
+    let written = session.requests.set_control(names::CONTROL_BREAKER_RESET_KEY, Some(&reset)).await;
+    written.map_err(|error| explain(error, Permission::HALT))?;
+    match common.output {
+        Output::Text => terminal::stdout(&format!("the breaker was {was}; earlier runs no longer count\n"))?,
+        Output::Json => terminal::json(&json!({
+            "apiVersion": names::OUTPUT_API_VERSION, "kind": "BreakerReset", "was": was, "reset": reset,
+        }))?,
+    }
+    Ok(Exit::Success)
+}

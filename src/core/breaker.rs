@@ -1,0 +1,254 @@
+//! The circuit breaker: after too many failed or held unattended runs in a row, none starts until a user resets it.
+//!
+//! The breaker is the count in `maint-state`, plus the runs that are not stored there yet, minus those that the reset
+//! in `maint-control` covers. A failure therefore counts at once, and still counts after its Maintenance is deleted. A
+//! reset names the last failure that the user saw, so it needs no common clock and hides no later failure.
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Document, NextStep, Outcome, Phase, after, names};
+use crate::config::{BreakerSettings, Settings};
+use crate::facts::{ConfigMap, Facts, Item, Listed, Maintenance};
+use crate::text::{count, hash, list};
+
+/// A time further ahead than this is invalid. Counting from it would disable the breaker.
+const MAX_SKEW_SECONDS: i64 = 86_400;
+/// The most runs that a message names.
+const MAX_NAMES: usize = 5;
+
+/// A run that the breaker counts.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FailedRun {
+    /// When it failed or was held.
+    pub at: Timestamp,
+    /// Name of the Maintenance.
+    pub record: String,
+    /// Its UID. A new Maintenance can have the name of a deleted one.
+    pub uid: String,
+    /// Name of the node.
+    pub node: String,
+    /// The outcome of a failed run, or `Held`.
+    pub outcome: String,
+}
+
+impl fmt::Display for FailedRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.node, self.outcome)
+    }
+}
+
+/// The state of the breaker, which is also the key `breaker` of ConfigMap `maint-state`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Breaker {
+    /// The consecutive failures, oldest first.
+    pub failed_runs: Vec<FailedRun>,
+    /// The time of the failure that opened the breaker. `None` while it is closed.
+    pub opened_at: Option<Timestamp>,
+    /// The time of the last success or reset. Failures up to then do not count.
+    pub counts_from: Option<Timestamp>,
+}
+
+impl Document for Breaker {
+    const KIND: &'static str = names::STATE_BREAKER_KEY;
+}
+
+/// Key `breaker-reset` of ConfigMap `maint-control`: the last `maint breaker reset`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Reset {
+    /// The user who reset the breaker.
+    pub by: String,
+    /// When, by the user's clock. It is only displayed.
+    pub at: Timestamp,
+    /// The time of the last failure that the reset covers.
+    pub through: Option<Timestamp>,
+    /// The hash of an unreadable stored state, which the reset discards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discards: Option<String>,
+}
+
+impl Document for Reset {
+    const KIND: &'static str = names::CONTROL_BREAKER_RESET_KEY;
+}
+
+/// A document of the breaker that cannot be used. It blocks like an open breaker.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{object}: data.{key} {problem}")]
+pub struct Unreadable {
+    /// `ConfigMap namespace/name`.
+    pub object: String,
+    /// The key of the document.
+    pub key: &'static str,
+    /// What is wrong with it.
+    pub problem: String,
+}
+
+impl Breaker {
+    /// The current state. It is closed and empty if the breaker is disabled. The caller checks [`is_known`].
+    ///
+    /// # Errors
+    /// The stored state or the reset is invalid.
+    pub fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Self, Unreadable> {
+        if settings.breaker.is_off() {
+            return Ok(Self::default());
+        }
+        let reset = Reset::last(facts, settings, now)?;
+        let discarded = reset.as_ref().and_then(|reset| reset.discards.clone());
+        let mut breaker = match stored(facts, settings, now) {
+            Err(_) if discarded == state_hash(facts, settings) => Self::default(),
+            stored => stored?,
+        };
+        let through = reset.and_then(|reset| reset.through);
+        breaker.opened_at = breaker.opened_at.filter(|at| Some(*at) > through);
+        let success = last_success(facts, now).filter(|_| breaker.opened_at.is_none());
+        let from = breaker.counts_from.max(through).max(success);
+        breaker.counts_from = from;
+        for run in failed_runs(facts, now) {
+            breaker.failed_runs.retain(|known| (&known.record, &known.uid) != (&run.record, &run.uid));
+            breaker.failed_runs.push(run);
+        }
+        let runs = &mut breaker.failed_runs;
+        runs.retain(|run| Some(run.at) > from);
+        runs.sort();
+        let decisive = runs.get(settings.breaker.max_failed_runs - 1).map(|run| run.at);
+        runs.drain(..runs.len().saturating_sub(BreakerSettings::MAX_FAILED_RUNS));
+        breaker.opened_at = breaker.opened_at.or(decisive);
+        Ok(breaker)
+    }
+
+    /// Whether no unattended run may start.
+    pub const fn is_open(&self) -> bool {
+        self.opened_at.is_some()
+    }
+
+    /// The failures as a statement.
+    pub fn cause(&self) -> String {
+        let runs = count(self.failed_runs.len(), "unattended run");
+        format!("{runs} in a row did not succeed: {}", list(&self.failed_runs, MAX_NAMES))
+    }
+
+    /// The latest time in the state.
+    fn latest(&self) -> Option<Timestamp> {
+        self.failed_runs.iter().map(|run| run.at).max().max(self.opened_at).max(self.counts_from)
+    }
+}
+
+impl Reset {
+    /// The reset that covers every failure in these facts, and whatever cannot be read.
+    pub fn new(facts: &Facts, settings: &Settings, by: String, now: Timestamp) -> Self {
+        let stored = stored(facts, settings, now).ok();
+        let earlier = Self::last(facts, settings, now).ok().flatten().and_then(|reset| reset.through);
+        let recorded = failed_runs(facts, now).map(|run| run.at).max();
+        let through = recorded.max(earlier).max(stored.as_ref().and_then(Breaker::latest));
+        Self { by, at: now, through, discards: state_hash(facts, settings).filter(|_| stored.is_none()) }
+    }
+
+    /// The last reset, if any.
+    ///
+    /// # Errors
+    /// It is invalid.
+    pub fn last(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Option<Self>, Unreadable> {
+        read(facts, settings, names::CONTROL_CONFIG_MAP, |reset: &Self| is_plausible(reset.through, now))
+    }
+}
+
+/// Whether the facts are complete enough to determine the breaker.
+pub fn is_known(facts: &Facts) -> bool {
+    fn is_complete<T>(listed: &Listed<T>) -> bool {
+        listed.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Good(_))))
+    }
+    is_complete(&facts.config_maps) && is_complete(&facts.maintenances)
+}
+
+/// What a user does about an open breaker.
+pub fn next_step() -> NextStep {
+    NextStep::required("Fix the cause, then allow unattended runs again", "maint breaker reset")
+}
+
+/// A change of the key `breaker` in `maint-state`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Update {
+    /// The resourceVersion that was read; `None` if the ConfigMap does not exist.
+    pub resource_version: Option<String>,
+    /// The new value.
+    pub text: String,
+}
+
+/// The write that persists `breaker`, unless the stored count is the same.
+pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Update> {
+    let is_same = |old: Breaker| (&old.failed_runs, old.opened_at) == (&breaker.failed_runs, breaker.opened_at);
+    if settings.breaker.is_off() || stored(facts, settings, now).is_ok_and(is_same) {
+        return None;
+    }
+    let map = config_map(facts, settings, names::STATE_CONFIG_MAP);
+    let resource_version = map.map(|map| map.metadata.resource_version.clone());
+    Some(Update { resource_version, text: serde_json::to_string(breaker).ok()? })
+}
+
+fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun> {
+    facts.maintenances.good().filter(|run| run.is_unattended_run()).filter_map(move |run| {
+        let (at, outcome) = match run.held_at {
+            Some(at) => (at, Phase::Held.to_string()),
+            None => (run.ended().filter(|_| run.phase == Phase::Failed)?, run.outcome.clone()),
+        };
+        let (record, uid, node) = (run.metadata.name.clone(), run.metadata.uid.clone(), run.node_name.clone());
+        is_plausible(Some(at), now).then_some(FailedRun { at, record, uid, node, outcome })
+    })
+}
+
+fn last_success(facts: &Facts, now: Timestamp) -> Option<Timestamp> {
+    let is_success = |run: &&Maintenance| {
+        run.is_unattended_run() && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
+    };
+    facts
+        .maintenances
+        .good()
+        .filter(is_success)
+        .filter_map(Maintenance::ended)
+        .filter(|at| is_plausible(Some(*at), now))
+        .max()
+}
+
+fn is_plausible(at: Option<Timestamp>, now: Timestamp) -> bool {
+    at <= Some(after(now, MAX_SKEW_SECONDS))
+}
+
+fn stored(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Breaker, Unreadable> {
+    let stored = read(facts, settings, names::STATE_CONFIG_MAP, |stored: &Breaker| is_plausible(stored.latest(), now));
+    stored.map(Option::unwrap_or_default)
+}
+
+fn state_hash(facts: &Facts, settings: &Settings) -> Option<String> {
+    let text = config_map(facts, settings, names::STATE_CONFIG_MAP)?.data.get(Breaker::KIND)?;
+    Some(format!("{:016x}", hash(text)))
+}
+
+fn read<T: Document>(
+    facts: &Facts,
+    settings: &Settings,
+    name: &str,
+    has_plausible_times: impl FnOnce(&T) -> bool,
+) -> Result<Option<T>, Unreadable> {
+    let Some(text) = config_map(facts, settings, name).and_then(|map| map.data.get(T::KIND)) else { return Ok(None) };
+    let object = format!("ConfigMap {}/{name}", settings.namespace);
+    let problem = match T::parse(text).map(|document| (has_plausible_times(&document), document)) {
+        Ok((true, document)) => return Ok(Some(document)),
+        Ok((false, _)) => "has a time more than a day in the future".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(Unreadable { object, key: T::KIND, problem })
+}
+
+/// One of maint's ConfigMaps. A dump can contain those of other namespaces.
+fn config_map<'a>(facts: &'a Facts, settings: &Settings, name: &str) -> Option<&'a ConfigMap> {
+    let is_own = |at: &str| at == settings.namespace || at.is_empty();
+    facts.config_maps.good().find(|map| map.metadata.name == name && is_own(&map.metadata.namespace))
+}

@@ -1,0 +1,56 @@
+//! What keeps unattended requests from starting until the user acts, and nodes whose runs do not help.
+
+use super::nodes::is_on_hold;
+use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use crate::api::record::Maintenance;
+use crate::api::{NextStep, Phase, approve_command};
+use crate::breaker::{self, Breaker};
+use crate::repeats::Repeats;
+use crate::text::{list, quoted};
+
+/// The circuit breaker, if it blocks.
+pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<Problem> {
+    let problem = |level, summary: &str| Problem::new(ProblemKind::BreakerOpen, level, summary, breaker::next_step());
+    match Breaker::of(input.facts, input.settings, input.now) {
+        Ok(state) => state.is_open().then(|| {
+            problem(Level::Broken, "BREAKER OPEN: no unattended run starts")
+                .detail(state.cause())
+                .since(state.opened_at)
+        }),
+        Err(error) => {
+            Some(problem(Level::Unknown, "BREAKER UNREADABLE: no unattended run starts").detail(error.to_string()))
+        }
+    }
+}
+
+/// The requests that wait for the end of a hold or for an approval, and the nodes that repeat.
+pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
+    let pending = || input.records.iter().filter(|record| record.phase() == Phase::Pending);
+    let node_of = |record: &Maintenance| record.spec.node_name.clone();
+    let (on_hold, free): (Vec<&Maintenance>, Vec<&Maintenance>) =
+        pending().partition(|record| is_on_hold(input, &record.spec.node_name));
+    let on_hold: Vec<String> = on_hold.into_iter().map(node_of).collect();
+    let unapproved: Vec<String> = free.into_iter().filter(|record| record.awaits_approval()).map(node_of).collect();
+    let mut problems = Vec::new();
+    if let Some(first) = on_hold.first() {
+        let summary = format!("ON HOLD {}: the request does not start", list(&on_hold, MAX_NAMES));
+        let next = NextStep::optional("When it may be maintained", format!("maint release {}", quoted(first)));
+        problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
+    }
+    if !unapproved.is_empty() {
+        let summary = format!("WAITING for your approval: {}", list(&unapproved, MAX_NAMES));
+        let next = NextStep::required("To approve", approve_command(&unapproved));
+        problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
+    }
+    let repeats = Repeats::of(input.facts, input.now);
+    let repeating: Vec<(String, String)> =
+        pending().map(node_of).filter_map(|node| repeats.describe(&node).map(|why| (node, why))).collect();
+    if !repeating.is_empty() {
+        let summary =
+            format!("REPEATING {}: other nodes go first", list(repeating.iter().map(|one| &one.0), MAX_NAMES));
+        let problem = Problem::new(ProblemKind::NodeRepeats, Level::Warning, summary, Repeats::next_step());
+        let details = repeating.iter().take(MAX_NAMES).map(|(node, why)| format!("{node} {why}")).collect();
+        problems.push(Problem { details, ..problem });
+    }
+    problems
+}

@@ -1,0 +1,102 @@
+//! Nodes whose runs do not end their need for a reboot: they keep failing, or request another one after every reboot.
+//!
+//! Such a node always has a request, so it would take every window from the nodes behind it in the queue. It therefore
+//! goes last, until as many other runs have started as there are nodes.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use crate::api::{NextStep, Phase, Trigger, after};
+use crate::facts::{Facts, Maintenance};
+
+/// A run was in vain if its node has another request within this many seconds.
+const SOON_SECONDS: i64 = 86_400;
+/// A node repeats after this many runs in vain in a row.
+const MIN_RUNS: usize = 2;
+
+/// The first part of a request's place in the queue. The default sorts first. Nodes that repeat follow, the one with
+/// the oldest attempt first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rank(Option<Timestamp>);
+
+/// The unattended runs that were in vain, by node.
+#[derive(Debug, Clone, Default)]
+pub struct Repeats<'a> {
+    /// The consecutive ones up to now, newest first.
+    in_vain: BTreeMap<&'a str, Vec<&'a Maintenance>>,
+    /// When each finished unattended run ended, in order.
+    turns: Vec<Timestamp>,
+    nodes: usize,
+}
+
+impl<'a> Repeats<'a> {
+    /// Derives them from the Maintenances and the nodes.
+    pub fn of(facts: &'a Facts, now: Timestamp) -> Self {
+        let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+        for record in facts.maintenances.good() {
+            by_node.entry(&record.node_name).or_default().push(record);
+        }
+        let attempts = facts.maintenances.good().filter(|record| record.is_unattended_run());
+        let mut turns: Vec<Timestamp> = attempts.filter_map(Maintenance::ended).collect();
+        turns.sort_unstable();
+        let in_vain = by_node.into_iter().map(|(node, records)| (node, in_vain(records, now))).collect();
+        Self { in_vain, turns, nodes: facts.nodes.good().count() }
+    }
+
+    fn runs(&self, node: &str) -> &[&'a Maintenance] {
+        self.in_vain.get(node).map_or(&[], Vec::as_slice)
+    }
+
+    /// The node's latest run, if the node repeats.
+    fn latest(&self, node: &str) -> Option<&'a Maintenance> {
+        let runs = self.runs(node);
+        runs.first().copied().filter(|_| runs.len() >= MIN_RUNS)
+    }
+
+    /// The rank of the node's request.
+    pub fn rank(&self, node: &str) -> Rank {
+        let turns_since = |at: &Timestamp| self.turns.len() - self.turns.partition_point(|turn| turn <= at);
+        Rank(self.latest(node).and_then(Maintenance::ended).filter(|at| turns_since(at) < self.nodes))
+    }
+
+    /// What is wrong with the node, as a phrase that follows its name. `None` unless it repeats.
+    pub fn describe(&self, node: &str) -> Option<String> {
+        let (latest, runs) = (self.latest(node)?, self.runs(node).len());
+        Some(if latest.phase == Phase::Succeeded {
+            format!("requests a reboot again after each of its last {runs} runs")
+        } else {
+            format!("still needs its reboot after {runs} runs; the last one ended with {}", latest.outcome)
+        })
+    }
+
+    /// What a user does about a node that repeats.
+    pub fn next_step() -> NextStep {
+        NextStep::optional("To find the cause, see", "maint explain repeated-reboots")
+    }
+
+    /// Whether this run is needed to recognize that its node repeats.
+    pub(crate) fn depends_on(&self, run: &Maintenance) -> bool {
+        self.runs(&run.node_name).iter().take(MIN_RUNS).any(|one| one.metadata.name == run.metadata.name)
+    }
+}
+
+/// Follows a node's records back in time for as long as each is soon followed by the next.
+fn in_vain(mut records: Vec<&Maintenance>, now: Timestamp) -> Vec<&Maintenance> {
+    records.sort_by_key(|record| std::cmp::Reverse(record.created));
+    let (mut found, mut next) = (Vec::new(), now);
+    for record in records {
+        if let Some(ended) = record.ended() {
+            let is_made_good = record.trigger == Trigger::Manual && record.phase == Phase::Succeeded;
+            if is_made_good || next > after(ended, SOON_SECONDS) {
+                break;
+            }
+            found.extend(record.is_unattended_run().then_some(record));
+        }
+        next = record.created.unwrap_or(next);
+    }
+    found
+}

@@ -1,0 +1,76 @@
+//! Tests of which nodes repeat, and of their rank.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::gates::testing::{NODES, ago, good, node, now};
+
+/// The phase of a record, and how many hours ago it was created and entered that phase. `Manual` is a manual run that
+/// succeeded, and `Withdrawn` is a request that never started.
+type Row = (&'static str, i64, i64);
+
+fn record(node: &str, &(phase, created, entered): &Row) -> Value {
+    let (phase, trigger, has_started) = match phase {
+        "Manual" => ("Succeeded", "manual", true),
+        "Withdrawn" => ("Cancelled", "unattended", false),
+        phase => (phase, "unattended", phase != "Pending"),
+    };
+    json!({
+        "metadata": {"name": format!("{node}-{created}"), "creationTimestamp": ago(created * 3_600)},
+        "spec": {"nodeName": node, "trigger": trigger},
+        "status": {"phase": phase, "outcome": "Why", "stepStartedAt": ago(entered * 3_600),
+            "node": has_started.then(|| json!({}))},
+    })
+}
+
+fn facts(by_node: [&[Row]; 3]) -> Facts {
+    let of_node = NODES.iter().zip(by_node).flat_map(|(name, rows)| rows.iter().map(|row| record(name, row)));
+    Facts { nodes: good(&NODES.map(node)), maintenances: good(&of_node.collect::<Vec<_>>()), ..Facts::default() }
+}
+
+const FAILS: &[Row] = &[("Failed", 60, 48), ("Failed", 47, 24), ("Pending", 23, 23)];
+
+#[test]
+fn a_node_repeats_after_two_runs_in_vain() {
+    let failing = Some("still needs its reboot after 2 runs; the last one ended with Why");
+    let again = Some("requests a reboot again after each of its last 2 runs");
+    let rows: [(&str, &[Row], Option<&str>); 9] = [
+        ("one failure", &FAILS[1..], None),
+        ("two failures", FAILS, failing),
+        ("weekly windows", &[("Failed", 400, 336), ("Failed", 335, 168), ("Pending", 167, 167)], failing),
+        ("after every reboot", &[("Succeeded", 60, 48), ("Succeeded", 47, 24), ("Pending", 23, 23)], again),
+        ("weekly updates", &[("Succeeded", 340, 336), ("Succeeded", 172, 168), ("Pending", 4, 4)], None),
+        ("a request long after", &[("Failed", 160, 148), ("Failed", 147, 124), ("Pending", 23, 23)], None),
+        ("made good by a user", &[("Failed", 60, 48), ("Failed", 47, 24), ("Manual", 9, 8), ("Pending", 2, 2)], None),
+        ("requests that never started", &[("Withdrawn", 60, 48), ("Withdrawn", 47, 24), ("Pending", 23, 23)], None),
+        (
+            "one in between",
+            &[("Failed", 60, 48), ("Withdrawn", 47, 30), ("Failed", 29, 24), ("Pending", 9, 9)],
+            failing,
+        ),
+    ];
+    for (name, records, expected) in rows {
+        let facts = facts([records, &[], &[]]);
+        let repeats = Repeats::of(&facts, now());
+        assert_eq!(repeats.describe("worker1").as_deref(), expected, "{name}");
+        assert_eq!(repeats.rank("worker1") > repeats.rank("worker2"), expected.is_some(), "{name}");
+    }
+}
+
+#[test]
+fn nodes_that_repeat_take_turns() {
+    let facts = facts([FAILS, &[("Failed", 90, 72), ("Failed", 71, 36), ("Pending", 35, 35)], &[]]);
+    let repeats = Repeats::of(&facts, now());
+    let mut order = NODES;
+    order.sort_by_key(|node| repeats.rank(node));
+    assert_eq!(order, ["worker3", "worker2", "worker1"]);
+}
+
+#[test]
+fn a_node_that_repeats_does_not_starve_either() {
+    let others: &[Row] = &[("Succeeded", 22, 20), ("Succeeded", 19, 18), ("Succeeded", 17, 16)];
+    for (turns, goes_last) in [(2, true), (3, false)] {
+        let facts = facts([FAILS, &others[..turns], &[]]);
+        assert_eq!(Repeats::of(&facts, now()).rank("worker1") > Rank::default(), goes_last, "{turns}");
+    }
+}
