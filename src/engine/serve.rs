@@ -16,4 +16,3 @@ pub use kured::{
 pub use listen::{accept, accept_at_most, bind, listen};
 pub use live::{LiveOptions, ServeError, serve};
 pub use replica::{Replica, ReplicaEnd};
-pub use ticks::{TickError, Ticks};

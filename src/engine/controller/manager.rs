@@ -50,7 +50,7 @@ pub struct Controller<O, F, R> {
     pub ports: Arc<Ports<O, F, R>>,
     /// The watches that wake the controller; `None` if watching is unavailable.
     pub watches: Option<Arc<dyn Watches>>,
-    /// An additional periodic wake-up; `None` in a simulation. No decision depends on it.
+    /// A wake-up at each opening of a window; `None` in a simulation. No decision depends on it.
     pub ticks: Option<Arc<Notify>>,
     /// Time and tasks.
     pub env: Env,
@@ -131,7 +131,7 @@ where
                 }
                 // Runs that waited for the finished run are reconciled immediately.
                 () = finished_signal.notified() => running.values().for_each(|known| known.wake.notify_one()),
-                () = tick(self.ticks.as_deref()) => {}
+                () = tick(self.ticks.as_deref()) => running.values().for_each(|known| known.wake.notify_one()),
                 () = self.env.clock.sleep(wait) => {}
             }
         };

@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use tokio::sync::Notify;
 
-use super::own_image;
-use super::{ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, Ticks, health_routes, listen, routes};
+use super::{ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, routes};
+use super::{own_image, ticks};
 use crate::client::{Access, AccessOptions, ClientError, Failover};
 use crate::controller::{KubeRecords, KubeWatches, Ports};
 use crate::execute::{KubeCalls, KubeFenced, KubeReports, RECORDS};
@@ -123,7 +122,7 @@ pub async fn serve(
             requests: Requests::new(call, clock.clone(), settings.namespace.clone()),
             instance: options.pod.clone(),
         })),
-        ticks: ticks(&env).await,
+        ticks: Some(ticks::at_openings(&env, Arc::clone(&settings))),
         receivers: receivers(&settings),
         pod: options.pod.clone(),
         node: options.node.clone(),
@@ -153,25 +152,6 @@ pub async fn serve(
         }
     };
     Ok(ended?)
-}
-
-/// Starts the ticks and stops them on shutdown. Returns `None` if they fail to start, because they are optional.
-async fn ticks(env: &Env) -> Option<Arc<Notify>> {
-    let wake = Arc::new(Notify::new());
-    match Ticks::start(Arc::clone(&wake)).await {
-        Ok(ticks) => {
-            let stopping = env.tasks.stopping();
-            drop(env.tasks.spawn(async move {
-                stopping.cancelled().await;
-                ticks.stop().await;
-            }));
-            Some(wake)
-        }
-        Err(error) => {
-            tracing::warn!(category = error.category(), %error, "continuing without ticks; the controller uses its own timer");
-            None
-        }
-    }
 }
 
 /// An API endpoint: the configured server (`None`) or the address of one API server.

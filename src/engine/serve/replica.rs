@@ -56,7 +56,7 @@ pub struct Replica<O, F, R, L, P> {
     pub reports: Option<Arc<dyn Reports>>,
     /// Posts Events while this replica is the leader. `None` disables Events.
     pub events: Option<Arc<dyn EventSink>>,
-    /// Wakes the controller periodically. With `None` the controller relies on its own timer.
+    /// Wakes the controller when a window opens. With `None` the controller relies on its own timer.
     pub ticks: Option<Arc<Notify>>,
     /// The notification receivers.
     pub receivers: Vec<P>,

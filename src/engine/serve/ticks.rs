@@ -1,79 +1,85 @@
-//! Periodic ticks that wake the controller. This is the only module that uses tokio-cron-scheduler.
+//! Ticks that wake the controller when a window opens. This is the only module that uses tokio-cron-scheduler.
 //!
-//! That crate polls the real clock twice a second, fixes a time zone's offset when a job is created, drops missed ticks
-//! and lets jobs overlap. None of this matters here, because the schedule is in UTC and the controller evaluates
-//! [`maint_core::windows`] itself when it wakes. Pending ticks are merged, and without ticks the controller checks just
-//! as often.
+//! That crate fixes a time zone's offset when a job is created, and knows no blackouts. It therefore gets one job at a
+//! time, for the next opening that [`maint_core::windows`] computes. It follows the wall clock, so a tick is on time
+//! even after the clock was set or the machine was suspended. The gate `window` still decides, and requests have their
+//! own timers, so a late or missed tick changes nothing.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use maint_core::config::Settings;
+use maint_core::jiff::Timestamp;
 use tokio::sync::Notify;
 use tokio_cron_scheduler::{Job, JobScheduler, JobSchedulerError};
 
-/// Every half minute, in UTC: second, minute, hour, day, month, weekday.
-const EVERY_30_SECONDS: &str = "0,30 * * * * *";
+use crate::runtime::Env;
+
 /// The capacity of the scheduler's internal channels. A single job needs little.
 const CHANNEL_SIZE: usize = 16;
+/// How long after its time a tick counts as missed, so that the next one is scheduled.
+const MISSED_AFTER: Duration = Duration::from_secs(60);
 
-/// Ticks could not be started.
-#[derive(Debug, Clone, thiserror::Error)]
-#[error("cannot start the tick scheduler: {0}")]
-pub struct TickError(#[from] JobSchedulerError);
-
-impl TickError {
-    /// The label for metrics and Events.
-    pub const fn category(&self) -> &'static str {
-        "ticks"
-    }
+/// Notifies the result at each opening until shutdown. For production only, because it follows the real clock.
+pub(super) fn at_openings(env: &Env, settings: Arc<Settings>) -> Arc<Notify> {
+    at_times(env, move |now| settings.schedule().upcoming(now).next().map(|next| next.starts_at))
 }
 
-/// A running scheduler. It ticks until it is stopped, or the runtime ends.
-pub struct Ticks(JobScheduler);
-
-impl Ticks {
-    /// Starts the ticks. For production only, because they follow the real clock.
-    /// Fails if the scheduler does not start. The caller can continue without ticks.
-    pub async fn start(wake: Arc<Notify>) -> Result<Self, TickError> {
-        Self::with_schedule(EVERY_30_SECONDS, wake).await
-    }
-
-    async fn with_schedule(schedule: &str, wake: Arc<Notify>) -> Result<Self, TickError> {
-        let scheduler = JobScheduler::new_with_channel_size(CHANNEL_SIZE).await?;
-        scheduler.add(Job::new(schedule, move |_, _| wake.notify_one())?).await?;
-        scheduler.start().await?;
-        Ok(Self(scheduler))
-    }
-
-    /// Stops the ticks within a second. A job that is already running completes.
-    pub async fn stop(mut self) {
-        if let Err(error) = self.0.shutdown().await {
-            tracing::debug!(%error, "cannot stop the tick scheduler");
+/// Notifies the result at each time that `next` returns for the current time.
+fn at_times(env: &Env, next: impl Fn(Timestamp) -> Option<Timestamp> + Send + Sync + 'static) -> Arc<Notify> {
+    let wake = Arc::new(Notify::new());
+    let (task_env, task_wake) = (env.clone(), Arc::clone(&wake));
+    drop(env.tasks.spawn(async move {
+        if let Err(error) = run(&task_env, &task_wake, next).await {
+            tracing::warn!(category = "ticks", %error, "continuing without ticks; requests use their own timers");
         }
+    }));
+    wake
+}
+
+async fn run(env: &Env, wake: &Notify, next: impl Fn(Timestamp) -> Option<Timestamp>) -> Result<(), JobSchedulerError> {
+    if next(env.clock.now()).is_none() {
+        return Ok(());
     }
+    let mut scheduler = JobScheduler::new_with_channel_size(CHANNEL_SIZE).await?;
+    scheduler.start().await?;
+    let ticking = async {
+        loop {
+            let now = env.clock.now();
+            let Some(at) = next(now) else { return Ok::<(), JobSchedulerError>(()) };
+            // The scheduler adds whole seconds to the current second, and removes the job after it has run.
+            let wait = Duration::from_secs((at.as_second() - now.as_second()).max(1).unsigned_abs());
+            let fired = Arc::new(Notify::new());
+            let fire = Arc::clone(&fired);
+            let job = Job::new_one_shot(wait, move |_, _| fire.notify_one())?;
+            scheduler.add(job).await?;
+            tracing::debug!(%at, "scheduled a tick for the next window");
+            if env.clock.timeout(wait + MISSED_AFTER, fired.notified()).await.is_ok() {
+                tracing::debug!(%at, "a window opens");
+                wake.notify_one();
+            }
+        }
+    };
+    let stopping = env.tasks.stopping();
+    let result = stopping.run_until_cancelled(ticking).await.unwrap_or(Ok(()));
+    scheduler.shutdown().await.and(result)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-    use crate::runtime::Clock;
 
     #[tokio::test]
-    async fn ticks_wake_repeatedly() {
-        let (clock, wake) = (Clock::real(), Arc::new(Notify::new()));
-        let ticks = Ticks::with_schedule("* * * * * *", Arc::clone(&wake)).await.expect("it starts");
-        for tick in ["a first", "a second"] {
-            clock.timeout(Duration::from_secs(20), wake.notified()).await.expect(tick);
+    async fn ticks_are_never_early_and_the_next_one_is_scheduled() {
+        let (env, owner) = Env::production();
+        let start = env.clock.now().as_second();
+        let times = [2, 3].map(|seconds| Timestamp::from_second(start + seconds).expect("a time"));
+        // After the listed times, a tick is due every second, so that a slow machine still gets two.
+        let wake = at_times(&env, move |now| Some(times.into_iter().find(|at| *at > now).unwrap_or(now)));
+        for at in times {
+            env.clock.timeout(Duration::from_secs(20), wake.notified()).await.expect("a tick");
+            assert!(env.clock.now() >= at);
         }
-        ticks.stop().await;
-    }
-
-    #[tokio::test]
-    async fn the_default_schedule_is_valid() {
-        let ticks = Ticks::start(Arc::new(Notify::new())).await.expect("it starts");
-        ticks.stop().await;
-        let invalid = Ticks::with_schedule("every night", Arc::new(Notify::new())).await.map(drop);
-        assert_eq!(invalid.map_err(|error| error.category()), Err("ticks"));
+        owner.stop(&env.clock, Duration::from_secs(20)).await.expect("the ticks stop");
     }
 }
