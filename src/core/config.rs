@@ -50,7 +50,7 @@ pub use retention::Retention;
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
 pub(crate) use window::spelling::{kured_time, kured_weekday};
-pub use window::{Mode, TimeOfDay, Weekday, Window, WindowDuration, Zone};
+pub use window::{Blackout, BlackoutDate, Cron, Day, Mode, Ordinal, TimeOfDay, Weekday, Window, WindowDuration, Zone};
 pub use workloads::{Database, Workloads};
 
 /// All settings.
@@ -74,6 +74,9 @@ pub struct Settings {
     pub max_nodes_per_window: u32,
     /// When unattended runs can start. Without a window, they never do.
     pub windows: Vec<Window>,
+    /// When no window is open.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blackouts: Vec<Blackout>,
     /// Limits on unavailable nodes.
     pub limits: Limits,
     /// Groups of nodes with their own windows and limits.
@@ -146,6 +149,7 @@ impl Default for Settings {
             expected_duration_seconds: 1800,
             max_nodes_per_window: 1,
             windows: Vec::new(),
+            blackouts: Vec::new(),
             limits: Limits::default(),
             pools: Vec::new(),
             coredns: CoreDns::default(),

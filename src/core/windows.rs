@@ -8,16 +8,24 @@
 //! exists twice uses the earlier instant (RFC 5545, "compatible" in jiff). `duration` is elapsed time. `end` is
 //! wall-clock time, so a window with `end` is an hour shorter or longer on those nights.
 //!
+//! A cron expression selects local days and times, which follow the same rules. Blackouts are removed from the
+//! occurrences before anything else sees them, so a blackout's start is a hard stop like any other.
+//!
 //! Only the `occurrence` module expands a window into occurrences.
 
+mod blackout;
+mod lint;
 mod occurrence;
+mod overdue;
 mod schedule;
 mod state;
 #[cfg(test)]
 mod tests;
 mod time_format;
 
-pub use occurrence::Occurrence;
+pub use blackout::BlackoutPeriod;
+pub use lint::Unusable;
+pub use occurrence::{HORIZON_YEARS, Occurrence};
 pub use schedule::Schedule;
 pub use state::{Closed, Open, WindowState};
 pub use time_format::{local, local_and_utc, local_time, utc_time};

@@ -7,7 +7,9 @@ use jiff::civil::Date;
 use maint_core::api::{Status, names};
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::text::duration;
-use maint_core::windows::{Occurrence, WindowState, local, local_and_utc, local_time, utc_time};
+use maint_core::windows::{
+    BlackoutPeriod, HORIZON_YEARS, Occurrence, WindowState, local, local_and_utc, local_time, utc_time,
+};
 use serde::Serialize;
 
 use super::table::table;
@@ -44,6 +46,37 @@ pub struct WindowsReport {
     pub last: Option<OccurrenceReport>,
     /// The upcoming occurrences, earliest first.
     pub next: Vec<OccurrenceReport>,
+    /// The current or next period of each blackout, earliest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blackouts: Vec<BlackoutReport>,
+    #[serde(skip)]
+    has_windows: bool,
+}
+
+/// One period of a blackout.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BlackoutReport {
+    /// Name of the blackout.
+    pub name: String,
+    /// Its time zone.
+    pub zone: Zone,
+    /// When it starts.
+    pub starts_at: Timestamp,
+    /// When it ends.
+    pub ends_at: Timestamp,
+}
+
+impl BlackoutReport {
+    fn new(period: BlackoutPeriod) -> Self {
+        let BlackoutPeriod { name, starts_at, ends_at, zone } = period;
+        Self { name, zone, starts_at, ends_at }
+    }
+
+    fn row(&self) -> Vec<String> {
+        let both = format!("{} to {}", utc_time(self.starts_at), utc_time(self.ends_at));
+        vec![self.name.clone(), local(self.starts_at, &self.zone), local(self.ends_at, &self.zone), both]
+    }
 }
 
 /// A period in which at least one window is open.
@@ -64,7 +97,7 @@ pub struct OpenPeriodReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OccurrenceReport {
-    /// The window name and the date.
+    /// The window name and the date, and the time if the window has several start times a day.
     pub id: String,
     /// Name of the window.
     pub window: String,
@@ -115,24 +148,45 @@ impl WindowsReport {
             open,
             last,
             next: schedule.next(now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
+            blackouts: schedule.next_blackouts(now).into_iter().map(BlackoutReport::new).collect(),
+            has_windows: !schedule.is_empty(),
         }
+    }
+
+    /// The blackout in effect at an instant. Of several, the one that ends last.
+    pub fn blackout_at(&self, at: Timestamp) -> Option<&BlackoutReport> {
+        self.blackouts.iter().filter(|one| one.starts_at <= at && at < one.ends_at).max_by_key(|one| one.ends_at)
+    }
+
+    /// Why there is no next occurrence.
+    pub fn why_never(&self) -> String {
+        if !self.has_windows {
+            return "no window is configured".to_owned();
+        }
+        let cause = if self.blackouts.is_empty() { "" } else { " outside a blackout" };
+        format!("no window opens{cause} in the next {HORIZON_YEARS} years")
     }
 
     /// Returns the status and text of the first line.
     pub(super) fn verdict(&self) -> (Status, String) {
         let Some(open) = &self.open else {
             return match self.next.first() {
-                None => (Status::Warn, "NEVER: no window is configured, so no unattended run can start".to_owned()),
+                None => (Status::Warn, format!("NEVER: {}, so no unattended run can start", self.why_never())),
                 Some(next) => {
                     let wait = duration(next.starts_at.duration_since(self.now).as_secs());
                     let opens = local_and_utc(next.starts_at, &next.rules);
-                    (Status::NotApplicable, format!("CLOSED: {} opens in {wait}, {opens}", next.window))
+                    let blackout = self.blackout_at(self.now).map_or_else(String::new, |blackout| {
+                        format!("blackout {} lasts until {}; ", blackout.name, local(blackout.ends_at, &blackout.zone))
+                    });
+                    (Status::NotApplicable, format!("CLOSED: {blackout}{} opens in {wait}, {opens}", next.window))
                 }
             };
         };
         let (window, zone) = (&open.opening.window, &open.opening.rules);
         let left = duration(open.ends_at.duration_since(self.now).as_secs());
-        let stop = format!("hard stop in {left}, {}", local_and_utc(open.ends_at, zone));
+        let cause =
+            self.blackout_at(open.ends_at).map_or_else(String::new, |one| format!(", for blackout {}", one.name));
+        let stop = format!("hard stop in {left}, {}{cause}", local_and_utc(open.ends_at, zone));
         if self.now > open.latest_start {
             return (
                 Status::Warn,
@@ -147,7 +201,7 @@ impl WindowsReport {
 
 impl OccurrenceReport {
     fn new(opening: Occurrence, latest_start: Option<Timestamp>) -> Self {
-        let Occurrence { window, day, starts_at, ends_at, zone } = &opening;
+        let Occurrence { window, day, starts_at, ends_at, zone, .. } = &opening;
         Self {
             id: opening.id(),
             window: window.clone(),
@@ -194,14 +248,23 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
         report.now,
         if report.clock == Clock::Given { "as given by --at" } else { report.clock.describe() }
     );
-    if !report.next.is_empty() {
-        let head = ["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"].map(str::to_owned).to_vec();
-        let rows: Vec<Vec<String>> =
-            std::iter::once(head).chain(report.next.iter().map(OccurrenceReport::row)).collect();
+    push_table(
+        &mut text,
+        &["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"],
+        report.next.iter().map(OccurrenceReport::row),
+    );
+    push_table(&mut text, &["BLACKOUT", "STARTS", "ENDS", "UTC"], report.blackouts.iter().map(BlackoutReport::row));
+    text
+}
+
+/// Appends a table after an empty line, unless it has no rows.
+fn push_table(text: &mut String, head: &[&str], rows: impl Iterator<Item = Vec<String>>) {
+    let rows: Vec<Vec<String>> =
+        std::iter::once(head.iter().copied().map(str::to_owned).collect()).chain(rows).collect();
+    if rows.len() > 1 {
         text.push('\n');
         text.push_str(&table(&rows));
     }
-    text
 }
 
 #[cfg(test)]
@@ -260,6 +323,24 @@ mod tests {
             assert_eq!(report.may_start, may_start, "{name}");
             let shown = windows(&report, Style::PLAIN);
             assert!(shown.starts_with(expected), "{name}: {shown}");
+        }
+    }
+
+    #[test]
+    fn blackouts_are_named() {
+        let rows = [
+            ("from = '11-30'", "CLOSED: blackout freeze lasts until Tue 2026-12-01 00:00 UTC; night opens in 6d23h"),
+            (
+                "from = '11-30 02:00'",
+                "hard stop in 1h, Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), for blackout freeze\n",
+            ),
+            ("from = '01-01', to = '12-31'", "NEVER: no window opens outside a blackout in the next 10 years, so no"),
+            ("from = '11-29'", "\nfreeze    Mon 2027-11-29 00:00 UTC  Tue 2027-11-30 00:00 UTC  2027-11-29T00:00Z to "),
+        ];
+        for (dates, expected) in rows {
+            let text = format!("{NIGHT}\nblackouts = [{{ name = 'freeze', zone = 'UTC', {dates} }}]");
+            let shown = windows(&report(&text, "01:00:00"), Style::PLAIN);
+            assert!(shown.contains(expected), "{dates}: {shown}");
         }
     }
 

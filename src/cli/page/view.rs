@@ -206,10 +206,14 @@ fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[Strin
             ["Window".to_owned(), "Open".to_owned(), format!("until {}", local_time(open.ends_at, zone))]
         }
         (None, Some(next)) => {
-            let note = format!("{}, in {}", next.window, age(now, next.starts_at));
-            ["Next window".to_owned(), local_time(next.starts_at, zone), note]
+            let blackout =
+                windows.blackout_at(now).map_or_else(String::new, |one| format!(", after blackout {}", one.name));
+            let note = format!("{}, in {}{blackout}", next.window, age(now, next.starts_at));
+            // Beyond a week, the weekday does not identify the day.
+            let format = if next.starts_at.duration_since(now).as_hours() < 7 * 24 { local_time } else { local };
+            ["Next window".to_owned(), format(next.starts_at, zone), note]
         }
-        (None, None) => ["Next window", "None", "no window is configured"].map(str::to_owned),
+        (None, None) => ["Next window".to_owned(), "None".to_owned(), windows.why_never()],
     };
     let ready = status.nodes.iter().filter(|node| node.ready == "True").count();
     let cordoned = status.nodes.iter().filter(|node| node.cordoned_by.is_some()).count();

@@ -1,5 +1,6 @@
 //! Validation rules for configuration values, each with a help text.
 
+mod blackouts;
 mod canary;
 mod custom;
 mod drain;
@@ -315,18 +316,25 @@ pub(super) const RULES: &[Rule] = &[
         help: "each window needs a unique kebab-case name, which identifies its occurrences and reports",
         check: windows::names,
     },
+    Rule {
+        help: "a window opens on days at a time (`days = [\"fri\"]`, `start = \"22:00\"`) or by a cron expression \
+             (`cron = \"0 22 * * FRI\"`)",
+        check: windows::starts,
+    },
     Rule { help: "list at least one day, such as `days = [\"fri\", \"sat\"]`", check: windows::days },
     Rule {
         help: "a window closes after a duration (`duration = \"6h\"`) or at a time of day (`end = \"04:00\"`)",
         check: windows::ends,
     },
-    Rule {
-        help: "a window must last between one minute and one week, after which it repeats",
-        check: windows::durations,
-    },
+    Rule { help: "a window must last between one minute and one week", check: windows::durations },
     Rule {
         help: "no run could start in this window; extend it, or lower `expected_duration_seconds`",
         check: windows::total_duration,
+    },
+    Rule { help: "each blackout needs a unique kebab-case name, such as `year-end`", check: blackouts::names },
+    Rule {
+        help: "`from` is the first day and `to` the last; without years, a blackout repeats and may cross New Year",
+        check: blackouts::ends,
     },
     Rule {
         help: "give only the host of kured's --prometheus-url, without scheme, port or path, such as \

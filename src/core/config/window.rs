@@ -1,8 +1,11 @@
-//! The mode and the windows, which control when unattended runs can start.
+//! The mode, the windows and the blackouts, which control when unattended runs can start.
 //!
 //! Time zones come from the bundled database, never from the host. The CLI, the service and the simulator therefore
 //! agree, and the image needs no time zone files.
 
+mod blackout;
+mod cron;
+mod day;
 pub(super) mod spelling;
 
 use std::fmt;
@@ -14,6 +17,10 @@ use jiff::{SignedDuration, Span, SpanRelativeTo};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::parse::HELP;
+
+pub use blackout::{Blackout, BlackoutDate};
+pub use cron::Cron;
+pub use day::{Day, Ordinal};
 
 crate::api::names! {
     /// Whether maint starts unattended runs. Manual runs depend only on the gates.
@@ -68,46 +75,72 @@ impl From<civil::Weekday> for Weekday {
     }
 }
 
-/// One `[[windows]]` entry: days, a start time, and a duration or an end time.
+/// One `[[windows]]` entry: days and a start time or a cron expression, and a duration or an end time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Window {
     /// The window's kebab-case name, which identifies its occurrences and reports.
     pub name: String,
     /// Days on which the window opens. A window that extends past midnight belongs to the day on which it opened.
-    #[serde(deserialize_with = "spelling::days")]
-    pub days: Vec<Weekday>,
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "spelling::days")]
+    pub days: Option<Vec<Day>>,
     /// The local time at which the window opens.
-    pub start: TimeOfDay,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start: Option<TimeOfDay>,
+    /// The local days and times at which the window opens, instead of `days` and `start`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<Cron>,
     /// How long the window stays open, in elapsed time. Exactly one of `duration` and `end` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration: Option<WindowDuration>,
     /// The local time at which the window closes. A time before `start` means the next day.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "spelling::end")]
     pub end: Option<TimeOfDay>,
-    /// The time zone of `start` and `end`.
+    /// The time zone of the days and times.
     pub zone: Zone,
 }
 
 impl Window {
-    /// The maximum duration: one week, after which the window repeats.
+    /// The maximum duration: one week.
     pub const MAX_DURATION: WindowDuration = WindowDuration::from_minutes(7 * 24 * 60);
 
-    /// Whether the window lasts from one midnight to the next.
-    pub fn is_full_day(&self) -> bool {
-        self.start == TimeOfDay::MIDNIGHT && self.end == Some(TimeOfDay::MIDNIGHT)
+    /// Creates a window that opens every week. The caller sets `duration` or `end`.
+    pub fn weekly(name: &str, days: &[Weekday], start: TimeOfDay, zone: Zone) -> Self {
+        let days = Some(days.iter().copied().map(Day::from).collect());
+        Self { name: name.to_owned(), days, start: Some(start), cron: None, duration: None, end: None, zone }
     }
 
-    /// Returns the duration on a day without a daylight saving change, or `None` if neither `duration` nor `end` is
-    /// set.
+    /// Whether the window is defined by days of every week.
+    pub fn is_weekly(&self) -> bool {
+        self.days.iter().flatten().any(|day| day.ordinal.is_none())
+    }
+
+    /// Whether the window opens on a date in its zone.
+    pub fn opens_on(&self, date: civil::Date) -> bool {
+        match &self.cron {
+            Some(cron) => cron.matches(date),
+            None => self.days.iter().flatten().any(|day| day.matches(date)),
+        }
+    }
+
+    /// The local times at which the window opens on each of its days, earliest first.
+    pub fn start_times(&self) -> &[TimeOfDay] {
+        self.cron.as_ref().map_or(self.start.as_slice(), Cron::times)
+    }
+
+    /// Returns the duration on a day without a daylight saving change. `None` for a cron window, whose start times
+    /// can add up, and if neither `duration` nor `end` is set.
     pub fn nominal_duration(&self) -> Option<WindowDuration> {
+        let start = self.start?;
         match (self.duration, self.end) {
             (Some(duration), _) => Some(duration),
-            (None, Some(_)) if self.is_full_day() => Some(WindowDuration::from_minutes(24 * 60)),
+            (None, Some(end)) if [start, end] == [TimeOfDay::MIDNIGHT; 2] => {
+                Some(WindowDuration::from_minutes(24 * 60))
+            }
             (None, Some(end)) => {
                 let minutes = |time: TimeOfDay| i64::from(time.0.hour()) * 60 + i64::from(time.0.minute());
                 let day = 24 * 60;
-                Some(WindowDuration::from_minutes((minutes(end) - minutes(self.start)).rem_euclid(day)))
+                Some(WindowDuration::from_minutes((minutes(end) - minutes(start)).rem_euclid(day)))
             }
             (None, None) => None,
         }
@@ -254,7 +287,7 @@ macro_rules! as_text {
         }
     )* };
 }
-as_text!(TimeOfDay, WindowDuration, Zone);
+as_text!(BlackoutDate, Cron, TimeOfDay, WindowDuration, Zone);
 
 #[cfg(test)]
 mod tests {

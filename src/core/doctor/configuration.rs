@@ -4,11 +4,10 @@ use jiff::Timestamp;
 
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::api::{GateId, Reason, SourceId, Status};
-use crate::config::{Mode, Settings, Window};
+use crate::config::{Mode, Settings};
 use crate::election::LeaseTiming;
 use crate::facts::Observation;
-use crate::text::{count, duration};
-use crate::windows::WindowState;
+use crate::text::count;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Configuration,
@@ -17,9 +16,6 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-/// The occurrences of a window that are examined: one on each day of the week.
-const OCCURRENCES: u8 = 7;
-
 /// The problems of a configuration that need no cluster to be found.
 pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -27,31 +23,9 @@ pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
         let message = format!("`maint serve` refuses these settings: {error}");
         results.push(CheckResult::new(Status::Block, None, message).help("remove [election] to use the defaults"));
     }
-    let (usable, useless): (Vec<&Window>, Vec<&Window>) =
-        settings.windows.iter().partition(|window| fits_a_run(window, settings, now));
-    let status = if usable.is_empty() && settings.mode != Mode::Observe { Status::Block } else { Status::Warn };
-    for window in useless {
-        let expected = duration(settings.expected_duration_seconds);
-        let message = format!("window {} is never open for the {expected} that a run takes", window.name);
-        results.push(
-            CheckResult::new(status, Some(Reason::WindowTooShort), message)
-                .help("make the window longer, or lower `expected_duration_seconds`"),
-        );
-    }
-    if settings.windows.is_empty() && settings.mode != Mode::Observe {
-        let message = format!("mode is {}, but no window is configured, so no unattended run starts", settings.mode);
-        results.push(CheckResult::new(status, Some(Reason::NoWindowConfigured), message).help("add [[windows]]"));
-    }
+    results.extend(super::schedule::lint(settings, now));
     results.extend(settings.warnings().into_iter().map(|warning| CheckResult::new(Status::Warn, None, warning)));
     results
-}
-
-/// Whether the window, joined with adjacent ones, is ever open long enough.
-fn fits_a_run(window: &Window, settings: &Settings, now: Timestamp) -> bool {
-    settings.schedule().only(std::slice::from_ref(&window.name)).next(now, OCCURRENCES).iter().any(|occurrence| {
-        let state = settings.schedule().state(occurrence.starts_at);
-        matches!(state, WindowState::Open(open) if open.latest_start >= open.since)
-    })
 }
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {

@@ -116,13 +116,10 @@ pub(crate) fn node_lease(name: &str, seconds: i64) -> Value {
 
 /// The same settings with mode auto and a window that is always open.
 pub(crate) fn unattended(settings: Settings) -> Settings {
+    let midnight = "00:00".parse().expect("a time");
     let always = Window {
-        name: "always".to_owned(),
-        days: Weekday::ALL.to_vec(),
-        start: "00:00".parse().expect("a time"),
         duration: Some(WindowDuration::from_minutes(24 * 60)),
-        end: None,
-        zone: Zone::UTC,
+        ..Window::weekly("always", Weekday::ALL, midnight, Zone::UTC)
     };
     Settings { mode: Mode::Auto, windows: vec![always], ..settings }
 }

@@ -1,13 +1,15 @@
 //! Gate `window`: an unattended run starts only inside a window with enough time left, and is rolled back at the
-//! window's hard stop. Manual runs ignore windows.
+//! window's hard stop. A blackout closes all windows. Manual runs ignore both.
 //!
 //! Checks: without a configured window, no unattended run starts, because maint must not choose a time itself. In mode
 //! `observe`, a check outside a run reports this as a warning. The gate also compares clocks; see [`super::clocks`].
 //!
 //! Source of truth: the hard stop is fixed when the run starts, like its other deadlines. Neither a configuration
-//! change nor a leader outage moves it.
+//! change nor a leader outage moves it. A blackout that is added during a run still stops it.
 
 use std::collections::BTreeSet;
+
+use jiff::Timestamp;
 
 use super::support::clocks;
 use super::support::reading::installed;
@@ -16,7 +18,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfR
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
 use crate::mutant;
-use crate::windows::{Closed, Occurrence, Open, WindowState, local_and_utc};
+use crate::windows::{BlackoutPeriod, Closed, Occurrence, Open, WindowState, local_and_utc};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -81,7 +83,7 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
     match input.settings.schedule().state(input.now) {
         WindowState::Closed(closed) => {
             mutant!(StartsAnytime => return String::new());
-            report_closed(draft, &closed);
+            report_closed(input, draft, &closed);
             String::new()
         }
         WindowState::Open(open) => {
@@ -91,28 +93,53 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
             }
             let (occurrence, zone) = (&open.opening, &open.opening.zone);
             format!(
-                "window {} has been open since {}; latest start {}, hard stop {}",
+                "window {} has been open since {}; latest start {}, hard stop {}{}",
                 occurrence.window,
                 local_and_utc(open.since, zone),
                 local_and_utc(open.latest_start, zone),
-                local_and_utc(open.ends_at, zone)
+                local_and_utc(open.ends_at, zone),
+                for_blackout(input, open.ends_at)
             )
         }
     }
 }
 
-fn report_closed(draft: &mut Draft<'_>, closed: &Closed) {
+/// Names the blackout that starts at a hard stop, if there is one.
+fn for_blackout(input: &GateInput<'_>, stop: Timestamp) -> String {
+    let blackout = input.settings.schedule().blackout_at(stop);
+    blackout.map_or_else(String::new, |blackout| format!(" for blackout {}", blackout.name))
+}
+
+fn report_blackout(draft: &mut Draft<'_>, blackout: &BlackoutPeriod, consequence: &str) {
+    let BlackoutPeriod { name, starts_at, ends_at, zone } = blackout;
+    let message = format!("blackout {name} lasts until {}{consequence}", local_and_utc(*ends_at, zone));
+    let evidence = Evidence::new(SETTINGS, "blackout", name.as_str(), "none");
+    draft.add(Status::Block, Reason::OutsideWindow, message, Some(*starts_at), vec![evidence]);
+}
+
+fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) {
+    let schedule = input.settings.schedule();
+    let current = schedule.blackout_at(input.now);
     let opens = closed.next.as_ref().map_or_else(
         || "no future window is scheduled".to_owned(),
-        |next| format!("{} opens {}", next.window, local_and_utc(next.starts_at, &next.zone)),
+        |next| {
+            let skipped =
+                schedule.delaying_blackout(input.now, next).filter(|skipped| Some(skipped) != current.as_ref());
+            let after = skipped.map_or_else(String::new, |blackout| format!(", after blackout {}", blackout.name));
+            format!("{} opens {}{after}", next.window, local_and_utc(next.starts_at, &next.zone))
+        },
     );
-    let last = closed.last.as_ref().map_or_else(String::new, |last| {
-        format!(" since {} closed {}", last.window, local_and_utc(last.ends_at, &last.zone))
-    });
-    let message = format!("no window is open{last}; {opens}");
-    let since = closed.last.as_ref().map(|last| last.ends_at);
-    let evidence = Evidence::new(SETTINGS, "window", "closed", "open");
-    draft.add(Status::Block, Reason::OutsideWindow, message, since, vec![evidence]);
+    if let Some(blackout) = &current {
+        report_blackout(draft, blackout, &format!("; {opens}"));
+    } else {
+        let last = closed.last.as_ref().map_or_else(String::new, |last| {
+            format!(" since {} closed {}", last.window, local_and_utc(last.ends_at, &last.zone))
+        });
+        let message = format!("no window is open{last}; {opens}");
+        let since = closed.last.as_ref().map(|last| last.ends_at);
+        let evidence = Evidence::new(SETTINGS, "window", "closed", "open");
+        draft.add(Status::Block, Reason::OutsideWindow, message, since, vec![evidence]);
+    }
     match &closed.next {
         Some(next) => draft.set_self_resolving(SelfResolving::Yes, Some(next.starts_at)),
         None => draft.set_self_resolving(SelfResolving::No, None),
@@ -127,9 +154,10 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
     let zone = &open.opening.zone;
     let (left, expected) = (open.ends_at.duration_since(input.now).as_secs(), input.settings.expected_duration_seconds);
     let message = format!(
-        "window {} closes {}, in {}, but a run is expected to take {}; the latest start was {}",
+        "window {} closes {}{}, in {}, but a run is expected to take {}; the latest start was {}",
         open.opening.window,
         local_and_utc(open.ends_at, zone),
+        for_blackout(input, open.ends_at),
         crate::text::duration(left),
         crate::text::duration(expected),
         local_and_utc(open.latest_start, zone)
@@ -192,15 +220,17 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, run
 }
 
 fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> String {
-    // An occurrence ID is the window name plus the date. Use UTC if the window is no longer configured.
-    let named = |name: &str| stop.occurrence.strip_prefix(name).is_some_and(|rest| rest.len() == "-2026-11-30".len());
-    let window = input.settings.windows.iter().find(|window| named(&window.name));
-    let zone = window.map_or(Zone::UTC, |window| window.zone.clone());
+    let schedule = input.settings.schedule();
+    let zone = schedule.zone_of(&stop.occurrence).cloned().unwrap_or(Zone::UTC);
     let occurrence = &stop.occurrence;
     mutant!(IgnoresHardStop => return String::new());
+    if let Some(blackout) = schedule.blackout_at(input.now) {
+        report_blackout(draft, &blackout, &format!(" and has closed window {occurrence}"));
+        return String::new();
+    }
     match stop.at {
         Some(at) if input.now < at => {
-            format!("the hard stop of {occurrence} is {}", local_and_utc(at, &zone))
+            format!("the hard stop of {occurrence} is {}{}", local_and_utc(at, &zone), for_blackout(input, at))
         }
         Some(at) => {
             let message = format!("window {occurrence} closed {}", local_and_utc(at, &zone));

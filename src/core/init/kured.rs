@@ -38,7 +38,8 @@ pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
 
 fn keys_of(window: &config::Window) -> String {
     let config::Window { name, days, start, end, zone, .. } = window;
-    let days: Vec<String> = days.iter().map(|day| quoted(day.as_str())).collect();
+    let days: Vec<String> = days.iter().flatten().map(|day| quoted(&day.to_string())).collect();
+    let start = start.unwrap_or(config::TimeOfDay::MIDNIGHT);
     let end = end.filter(|end| *end != config::TimeOfDay::MIDNIGHT).map_or("24:00".to_owned(), |end| end.to_string());
     format!(
         "[[windows]]\nname = \"{name}\"\ndays = [{}]\nstart = \"{start}\"\nend = \"{end}\"\nzone = \"{zone}\"",

@@ -81,9 +81,9 @@ impl Window {
         let is_listed = |day: &Weekday| self.days.contains(&day.to_sunday_zero_offset());
         let days: Vec<config::Weekday> =
             Weekday::Monday.cycle_forward().take(7).filter(is_listed).map(Into::into).collect();
-        let window = |name: &str, start, end| {
-            let (name, days, zone) = (name.to_owned(), days.clone(), zone.clone());
-            config::Window { name, days, start, duration: None, end: Some(end), zone }
+        let window = |name: &str, start, end| config::Window {
+            end: Some(end),
+            ..config::Window::weekly(name, &days, start, zone.clone())
         };
         let (start, end) = (TimeOfDay::starting_with(self.start), TimeOfDay::ending_with(self.end));
         Some(if self.midnight_warning().is_none() {

@@ -110,8 +110,11 @@ fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
         }
         None => {
             let duration = crate::text::duration(settings.expected_duration_seconds);
-            let message =
-                format!("never automatically: no window is as long as the expected run duration ({duration})");
+            let message = if schedule.upcoming(at).next().is_some() {
+                format!("never automatically: no window is as long as the expected run duration ({duration})")
+            } else {
+                "never automatically: no future window is scheduled".to_owned()
+            };
             StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) }
         }
     }

@@ -23,12 +23,13 @@ fn parse(text: &str) -> Result<KnownWindows, String> {
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
 
-/// A value that changes with the configured windows. It is empty if there are none.
+/// A value that changes with the configured windows and blackouts. It is empty without windows.
 fn windows_digest(settings: &Settings) -> String {
     if settings.windows.is_empty() {
         return String::new();
     }
-    format!("{:016x}", hash(&document::to_json(&settings.windows)))
+    let blackouts = if settings.blackouts.is_empty() { String::new() } else { document::to_json(&settings.blackouts) };
+    format!("{:016x}", hash(&(document::to_json(&settings.windows) + &blackouts)))
 }
 
 /// When a leader first ran with the windows of `settings`, according to the data of `maint-state`.
@@ -65,7 +66,14 @@ mod tests {
             format!("windows = [{{ name = '{name}', days = ['mon'], start = '01:00', end = '05:00', zone = 'UTC' }}]")
         };
         let mut data = BTreeMap::new();
-        let rows = [(String::new(), None), (window("a"), Some(1)), (window("a"), Some(1)), (window("b"), Some(3))];
+        let blackout = window("b") + "\nblackouts = [{ name = 'x', from = '12-24', zone = 'UTC' }]";
+        let rows = [
+            (String::new(), None),
+            (window("a"), Some(1)),
+            (window("a"), Some(1)),
+            (window("b"), Some(3)),
+            (blackout, Some(4)),
+        ];
         for (second, (text, expected)) in (0..).zip(rows) {
             let settings = Settings::parse(&text, "test").expect("settings");
             let mut decision = Decision::default();

@@ -2,12 +2,13 @@
 
 use jiff::SignedDuration;
 
-use crate::config::{Settings, Window};
+use crate::config::{Blackout, Settings, Window};
 
-/// The windows, and the time that a run needs in them.
+/// The windows, the blackouts that close them, and the time that a run needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Schedule<'a> {
     pub(super) windows: Vec<&'a Window>,
+    pub(super) blackouts: &'a [Blackout],
     /// The expected duration of a run.
     pub(super) expected: SignedDuration,
 }
@@ -15,16 +16,17 @@ pub struct Schedule<'a> {
 impl Settings {
     /// The schedule with all configured windows.
     pub fn schedule(&self) -> Schedule<'_> {
-        Schedule::new(&self.windows, SignedDuration::from_secs(self.expected_duration_seconds))
+        let expected = SignedDuration::from_secs(self.expected_duration_seconds);
+        Schedule { blackouts: &self.blackouts, ..Schedule::new(&self.windows, expected) }
     }
 }
 
 impl<'a> Schedule<'a> {
     pub(super) fn new(windows: &'a [Window], expected: SignedDuration) -> Self {
-        Self { windows: windows.iter().collect(), expected }
+        Self { windows: windows.iter().collect(), blackouts: &[], expected }
     }
 
-    /// Keeps only the windows with these names. No names leave no window.
+    /// Keeps only the windows with these names. No names leave no window. All blackouts stay.
     #[must_use]
     pub fn only(mut self, names: &[String]) -> Self {
         self.windows.retain(|window| names.contains(&window.name));

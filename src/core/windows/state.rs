@@ -8,8 +8,8 @@ use super::occurrence::{Occurrence, days_after};
 /// How many days an open period is followed in each direction. A limit is needed because windows such as a daily
 /// 24-hour one never close.
 const MAX_PERIOD_DAYS: i64 = 8;
-/// How many days to search back for the last occurrence. This covers two weekly occurrences.
-const LOOKBACK_DAYS: i64 = 16;
+/// How many occurrences are searched for one with enough time. This covers two years of an hourly window.
+const MAX_OCCURRENCES: usize = 20_000;
 
 /// Whether the windows allow unattended runs to start.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,9 +36,9 @@ pub struct Open {
 /// No window is open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Closed {
-    /// The occurrence that closed last, if it is recent.
+    /// The occurrence that closed last, if that was within about a year.
     pub last: Option<Occurrence>,
-    /// The next occurrence; `None` without windows.
+    /// The next occurrence; `None` if no window will open.
     pub next: Option<Occurrence>,
 }
 
@@ -48,9 +48,7 @@ impl Schedule<'_> {
         let ahead = self.occurrences(now, days_after(now, MAX_PERIOD_DAYS));
         // The list is sorted by start time and has no past occurrences, so the first one opened first.
         let Some(opening) = ahead.first().filter(|opening| opening.contains(now)) else {
-            let mut past = self.occurrences(days_after(now, -LOOKBACK_DAYS), now);
-            past.sort_by_key(|opening| opening.ends_at);
-            return WindowState::Closed(Closed { last: past.pop(), next: self.next(now, 1).pop() });
+            return WindowState::Closed(Closed { last: self.last_ended(now), next: self.upcoming(now).next() });
         };
         let ends_at = ahead
             .iter()
@@ -75,6 +73,21 @@ impl Schedule<'_> {
 
     /// The first occurrence after `now` that opens with enough time for a run, and its latest start.
     pub fn next_start(&self, now: Timestamp) -> Option<(Occurrence, Timestamp)> {
-        self.next(now, 14).into_iter().find_map(|next| self.latest_start(&next).map(|latest| (next, latest)))
+        let mut open_until = match self.state(now) {
+            WindowState::Open(open) => open.ends_at,
+            WindowState::Closed(_) => now,
+        };
+        // The first occurrence of an open period has the most time.
+        let mut first: Option<Occurrence> = None;
+        for next in self.upcoming(now).take(MAX_OCCURRENCES) {
+            let is_same_period = next.starts_at <= open_until;
+            open_until = open_until.max(next.ends_at);
+            let candidate = first.filter(|_| is_same_period).unwrap_or(next);
+            if open_until.duration_since(candidate.starts_at) >= self.expected {
+                return self.latest_start(&candidate).map(|latest| (candidate, latest));
+            }
+            first = Some(candidate);
+        }
+        None
     }
 }

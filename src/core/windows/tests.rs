@@ -1,5 +1,7 @@
 //! Table tests for windows across days and time zones.
 
+mod calendar;
+mod model;
 mod properties;
 
 use jiff::{SignedDuration, Timestamp};
@@ -14,8 +16,8 @@ const HOUR: SignedDuration = SignedDuration::from_hours(1);
 fn window(text: &str) -> Window {
     let mut words = text.split(' ');
     let mut word = || words.next().expect("five words");
-    let name = word().to_owned();
-    let days = match word() {
+    let name = word();
+    let days: Vec<Weekday> = match word() {
         "all" => Weekday::ALL.to_vec(),
         days => days.split(',').map(|day| day.parse().expect("a day")).collect(),
     };
@@ -24,7 +26,7 @@ fn window(text: &str) -> Window {
         length if length.starts_with('-') => (None, Some(length[1..].parse().expect("a time"))),
         length => (Some(length.parse().expect("a length")), None),
     };
-    Window { name, days, start, duration, end, zone: word().parse().expect("a zone") }
+    Window { duration, end, ..Window::weekly(name, &days, start, word().parse().expect("a zone")) }
 }
 
 fn state(windows: &[Window], expected: SignedDuration, now: Timestamp) -> WindowState {

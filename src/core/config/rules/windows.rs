@@ -1,6 +1,6 @@
 //! Validation rules for `[[windows]]`.
 
-use super::super::{Settings, Window, WindowDuration};
+use super::super::{Settings, TimeOfDay, Window, WindowDuration};
 use super::{Violations, is_dns_label, path};
 
 /// Applies `problem` to every window and reports the results under `key`.
@@ -23,9 +23,23 @@ pub(super) fn names(s: &Settings) -> Violations {
     })
 }
 
+pub(super) fn starts(s: &Settings) -> Violations {
+    let found = s.windows.iter().enumerate().filter_map(|(index, window)| {
+        let (key, problem) = match (&window.cron, &window.days, &window.start) {
+            (Some(_), None, None) | (None, Some(_), Some(_)) => return None,
+            (Some(_), Some(_), _) => ("days", "conflicts with `cron`, which has the days and the start time"),
+            (Some(_), None, Some(_)) => ("start", "conflicts with `cron`, which has the days and the start time"),
+            (None, None, _) => ("days", "is missing: set `days` and `start`, or `cron`"),
+            (None, Some(_), None) => ("start", "is missing: set `days` and `start`, or `cron`"),
+        };
+        Some((path(&["windows", &index.to_string(), key]), problem.to_owned()))
+    });
+    found.collect()
+}
+
 pub(super) fn days(s: &Settings) -> Violations {
     check_windows(s, "days", |_, window| {
-        window.days.is_empty().then(|| "is empty, so the window would never open".to_owned())
+        window.days.as_ref().is_some_and(Vec::is_empty).then(|| "is empty, so the window would never open".to_owned())
     })
 }
 
@@ -33,8 +47,9 @@ pub(super) fn ends(s: &Settings) -> Violations {
     check_windows(s, "end", |_, window| match (&window.duration, &window.end) {
         (None, None) => Some("is missing: set `end` or `duration`".to_owned()),
         (Some(_), Some(_)) => Some("conflicts with `duration`: set only one of them".to_owned()),
-        (None, Some(end)) if *end == window.start && !window.is_full_day() => {
-            Some(format!("is {end}, the same as `start`: use `duration = \"24h\"` for a full day"))
+        (None, Some(end)) if *end != TimeOfDay::MIDNIGHT && window.start_times().contains(end) => {
+            let start = if window.cron.is_some() { "a time in `cron`" } else { "`start`" };
+            Some(format!("is {end}, the same as {start}: use `duration = \"24h\"` for a full day"))
         }
         _ => None,
     })
@@ -68,6 +83,33 @@ pub(super) fn total_duration(s: &Settings) -> Violations {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_window_has_days_and_a_start_or_a_cron_expression() {
+        let rows = [
+            ("cron = '30 2 * * TUE#2'", ""),
+            ("cron = '0 2 30 2 *'", ""),
+            ("cron = '30 25 * * *'", "f:5:8: invalid cron expression `30 25 * * *`: `25` is not a valid hour"),
+            ("cron = '0 1,5 * * *'", "f:4:7: `windows[0].end` is 05:00, the same as a time in `cron`"),
+            ("cron = '@daily'\ndays = 'mon'", "f:6:8: `windows[0].days` conflicts with `cron`"),
+            ("cron = '@daily'\nstart = '02:00'", "f:6:9: `windows[0].start` conflicts with `cron`"),
+            ("days = 'mon'", "f:1:1: `windows[0].start` is missing"),
+            ("days = 'mox'\nstart = '02:00'", "f:5:8: unknown weekday `mox`"),
+            ("", "f:1:1: `windows[0].days` is missing: set `days` and `start`, or `cron`"),
+        ];
+        for (keys, expected) in rows {
+            match Settings::parse(&format!("[[windows]]\nname = 'w'\nzone = 'UTC'\nend = '05:00'\n{keys}"), "f") {
+                Ok(settings) => {
+                    assert_eq!(expected, "", "{keys}");
+                    assert_eq!(Settings::parse(&settings.to_toml().expect("TOML"), "f"), Ok(settings));
+                }
+                Err(errors) => {
+                    let lines = errors.lines();
+                    assert!(!expected.is_empty() && lines.len() == 1 && lines[0].starts_with(expected), "{lines:?}");
+                }
+            }
+        }
+    }
 
     #[test]
     fn windows_are_checked_at_their_boundaries() {

@@ -1,11 +1,11 @@
 //! The spellings of days and times. kured's flags accept exactly those of its `pkg/timewindow`. A window accepts them
-//! too, and also ranges of days and any letter case.
+//! too, and also ranges of days, days such as `second tue`, and any letter case.
 
 use jiff::civil::{self, Time};
 use serde::{Deserialize, Deserializer, de};
 use toml::Value;
 
-use super::{TimeOfDay, Weekday};
+use super::{Day, Ordinal, TimeOfDay, Weekday};
 use crate::api::UnknownName;
 
 const DAY_NAMES: [&str; 7] = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
@@ -76,7 +76,7 @@ pub(super) fn end<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T
 }
 
 /// Reads a list of days and ranges of days, or one string with commas.
-pub(super) fn days<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Weekday>, D::Error> {
+pub(super) fn days<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Day>>, D::Error> {
     let entries = match Value::deserialize(deserializer)? {
         Value::Array(entries) => entries,
         one => vec![one],
@@ -85,14 +85,30 @@ pub(super) fn days<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Wee
     for entry in entries {
         let text = text_of(entry).map_err(de::Error::custom)?;
         for part in text.split(',').filter(|part| !part.trim().is_empty()) {
-            for day in range(part).map_err(de::Error::custom)? {
+            let (ordinal, weekdays) = split_ordinal(part).map_err(de::Error::custom)?;
+            for weekday in range(weekdays).map_err(de::Error::custom)? {
+                let day = Day { ordinal, weekday };
                 if !days.contains(&day) {
                     days.push(day);
                 }
             }
         }
     }
-    Ok(days)
+    Ok(Some(days))
+}
+
+/// Splits `second tue` or `2nd tue` into the ordinal and the rest. A text that starts with a weekday has no ordinal.
+fn split_ordinal(text: &str) -> Result<(Option<Ordinal>, &str), UnknownName> {
+    let is_ordinal = |word: &str| word.chars().all(char::is_alphanumeric) && kured_weekday(word).is_none();
+    let Some((word, rest)) = text.trim().split_once(char::is_whitespace).filter(|(word, _)| is_ordinal(word)) else {
+        return Ok((None, text));
+    };
+    let word = word.to_ascii_lowercase();
+    let short = ["1st", "2nd", "3rd", "4th", "5th"]
+        .into_iter()
+        .zip(Ordinal::ALL.iter().copied())
+        .find(|(short, _)| *short == word);
+    Ok((Some(short.map_or_else(|| word.parse(), |(_, ordinal)| Ok(ordinal))?), rest))
 }
 
 /// Parses a day, or a range such as `mon-fri` or `fri-mon`.
@@ -147,8 +163,8 @@ mod tests {
         assert_eq!(serde_json::from_str::<Settings>(&json).expect("settings"), settings);
         assert_eq!(Settings::parse(&settings.to_toml().expect("TOML"), "f").as_ref(), Ok(&settings));
         let window = &settings.windows[0];
-        let days: Vec<&str> = window.days.iter().map(|day| day.as_str()).collect();
-        Ok(format!("{} {} {}", days.join(","), window.start, window.end.expect("an end")))
+        let days: Vec<String> = window.days.iter().flatten().map(ToString::to_string).collect();
+        Ok(format!("{} {} {}", days.join(","), window.start.expect("a start"), window.end.expect("an end")))
     }
 
     #[test]
@@ -159,6 +175,8 @@ mod tests {
             ("days = ['mon-fri', 'tue']", "mon,tue,wed,thu,fri 00:00 05:00"),
             ("days = ['Fri - Mon']", "fri,sat,sun,mon 00:00 05:00"),
             ("days = 'sa, su'", "sat,sun 00:00 05:00"),
+            ("days = ['Second Tuesday', 'last fri', '2nd tu']", "second tue,last fri 00:00 05:00"),
+            ("days = 'first sat-sun, mon'", "first sat,first sun,mon 00:00 05:00"),
             ("start = '2am'", "mon 02:00 05:00"),
             ("start = '11:30 PM'", "mon 23:30 05:00"),
             ("start = '2:30am'", "mon 02:30 05:00"),
@@ -174,6 +192,9 @@ mod tests {
         }
         let rows = [
             ("days = ['mon-fry']", "unknown weekday `fry`"),
+            ("days = ['secnd tue']", "unknown ordinal `secnd`"),
+            ("days = ['last']", "unknown weekday `last`"),
+            ("days = ['mon tue']", "unknown weekday `mon tue`"),
             ("days = [7]", "unknown weekday `7`"),
             ("days = ['t']", "unknown weekday `t`"),
             ("days = ['mon-']", "unknown weekday ``"),

@@ -14,6 +14,7 @@ const OPEN: &str = r#"{ name = "nightly", days = ["sun"], start = "23:30", durat
 const OVER: &str = r#"{ name = "nightly", days = ["sun"], start = "23:30", duration = "2h", zone = "Europe/Berlin" }"#;
 const SHORT: &str = r#"{ name = "nightly", days = ["mon"], start = "00:30", end = "01:29", zone = "UTC" }"#;
 const JUST: &str = r#"{ name = "nightly", days = ["mon"], start = "00:30", end = "01:30", zone = "UTC" }"#;
+const TWICE: &str = r#"{ name = "twice", cron = "0 0,1 * * *", duration = "45m", zone = "UTC" }"#;
 const NONE: &str = "";
 
 fn windows(text: &str) -> Vec<Window> {
@@ -97,6 +98,13 @@ fn limit(mut case: Case, nodes: u32) -> Case {
     case
 }
 
+/// Adds a blackout in Berlin, where it is 02:00 on November 30.
+fn blackout(mut case: Case, dates: &str) -> Case {
+    let text = format!("blackouts = [{{ name = 'freeze', zone = 'Europe/Berlin', {dates} }}]");
+    case.settings.blackouts = Settings::parse(&text, "f").expect("settings").blackouts;
+    case
+}
+
 #[test]
 fn evaluates_windows() {
     use Reason::{
@@ -119,6 +127,70 @@ fn evaluates_windows() {
             Block,
             OutsideWindow,
             "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); nightly opens Sun 2026-12-06 23:30 CET (2026-12-06T22:30Z)",
+        ),
+        (
+            "in a blackout",
+            blackout(case(OPEN), "from = '11-30'"),
+            Block,
+            OutsideWindow,
+            "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z); nightly opens Sun 2026-12-06 23:30",
+        ),
+        (
+            "a manual run in a blackout",
+            manual(blackout(case(OPEN), "from = '11-30'")),
+            NotApplicable,
+            Passed,
+            "windows do not",
+        ),
+        (
+            "a blackout skips the next window",
+            blackout(case(OVER), "from = '12-06', to = '12-07'"),
+            Block,
+            OutsideWindow,
+            "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); nightly opens Sun \
+             2026-12-13 23:30 CET (2026-12-13T22:30Z), after blackout freeze",
+        ),
+        (
+            "too close to a blackout",
+            blackout(case(OPEN), "from = '11-30 02:29'"),
+            Block,
+            WindowTooShort,
+            "window nightly closes Mon 2026-11-30 02:29 CET (2026-11-30T01:29Z) for blackout freeze, in 29m",
+        ),
+        (
+            "a blackout that was added during a run",
+            run(blackout(case(OPEN), "from = '11-30'"), Some(600)),
+            Block,
+            OutsideWindow,
+            "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z) and has closed window nightly-",
+        ),
+        (
+            "the limit still applies after a short blackout",
+            with_runs(blackout(case(OPEN), "from = '11-30 01:00', to = '11-30 01:30'"), &[("worker1", here)]),
+            Block,
+            WindowFull,
+            "1 node already started in window nightly-2026-11-29",
+        ),
+        (
+            "each opening of a day has its own limit",
+            with_runs(case(TWICE), &[("worker1", "twice-2026-11-30-0000")]),
+            Pass,
+            Passed,
+            "window twice has been open since Mon 2026-11-30 01:00 UTC",
+        ),
+        (
+            "the second opening of a day is full",
+            with_runs(case(TWICE), &[("worker1", "twice-2026-11-30-0100")]),
+            Block,
+            WindowFull,
+            "1 node already started in window twice-2026-11-30-0100",
+        ),
+        (
+            "openings that touch share a limit",
+            with_runs(case(&TWICE.replace("45m", "1h")), &[("worker1", "twice-2026-11-30-0000")]),
+            Block,
+            WindowFull,
+            "1 node already started in window twice-2026-11-30-0000",
         ),
         ("closed in observe", observe(case(OVER)), Block, OutsideWindow, "no window is open"),
         ("closed, manual run", manual(case(OVER)), NotApplicable, Passed, "windows do not apply to manual runs"),

@@ -118,7 +118,7 @@ pub(super) fn notification(
     let report = Notification::new(MessageKind::Report, severity, headline(results))
         .lines(lines)
         .lines(backlog)
-        .lines(next.map(|next| format!("next window: {}", windows::local(next.starts_at, &next.zone))));
+        .lines(next.map(|next| next_window(input, next)));
     match step {
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
@@ -167,4 +167,10 @@ fn cause_lines<'a>(skipped: impl Iterator<Item = &'a Skipped>) -> Vec<String> {
         })
     };
     causes.into_values().filter_map(line).collect()
+}
+
+fn next_window(input: &WindowInput<'_>, next: &Occurrence) -> String {
+    let blackout = input.settings.schedule().delaying_blackout(input.now, next);
+    let after = blackout.map_or_else(String::new, |blackout| format!(", after blackout {}", blackout.name));
+    format!("next window: {}{after}", windows::local(next.starts_at, &next.zone))
 }

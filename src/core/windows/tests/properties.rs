@@ -38,7 +38,7 @@ fn any_window() -> impl Strategy<Value = Window> {
         "the end equals the start",
         |(days, start, (duration, end), zone)| {
             let zone = zone.parse().expect("a zone");
-            (end != Some(start)).then(|| Window { name: "w".to_owned(), days, start, duration, end, zone })
+            (end != Some(start)).then(|| Window { duration, end, ..Window::weekly("w", &days, start, zone) })
         },
     )
 }
@@ -63,20 +63,21 @@ proptest! {
     ) {
         let defined = windows.iter().any(|window| {
             let zone = window.zone.rules();
+            let start = window.start.expect("a start");
             let today = zone.to_datetime(now).date();
             (-10..=2).any(|shift| {
                 let day = today.checked_add(jiff::Span::new().days(shift)).expect("a day");
                 let instant = |day: jiff::civil::Date, time: TimeOfDay| {
                     zone.to_ambiguous_zoned(day.to_datetime(time.0)).compatible().expect("a time").timestamp()
                 };
-                let starts_at = instant(day, window.start);
+                let starts_at = instant(day, start);
                 let ends_at = match (window.duration, window.end) {
                     (Some(length), _) => starts_at + length.0,
-                    (None, Some(end)) if end > window.start => instant(day, end),
+                    (None, Some(end)) if end > start => instant(day, end),
                     (None, Some(end)) => instant(day.tomorrow().expect("a day"), end),
                     (None, None) => unreachable!("a window has an end"),
                 };
-                window.days.contains(&Weekday::of(day)) && starts_at <= now && now < ends_at
+                window.days.iter().flatten().any(|one| one.weekday == Weekday::of(day)) && starts_at <= now && now < ends_at
             })
         });
         prop_assert_eq!(matches!(state(&windows, HOUR, now), WindowState::Open(_)), defined);
