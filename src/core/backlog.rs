@@ -1,12 +1,10 @@
-//! How long a node has waited for its reboot, and when that is too long. The health verdict and the metrics both use it.
+//! How long a node has waited for its reboot. The health verdict and the metrics both use it.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::api::after;
 use crate::api::record::Maintenance;
-use crate::config::Settings;
 
 /// By node, the latest boot that a reboot was requested for, and when it was first requested. A failed attempt is
 /// followed by a new request for the same boot, which continues the wait.
@@ -38,10 +36,4 @@ impl FirstRequests {
         let known = self.0.get(&request.spec.node_name).filter(|(boot, _)| request.spec.boot_id.as_ref() == Some(boot));
         known.map(|(_, at)| *at).or_else(|| request.created())
     }
-}
-
-/// Whether a node that has waited since then is overdue.
-pub(crate) fn is_overdue(since: Timestamp, settings: &Settings, now: Timestamp) -> bool {
-    let days = i64::from(settings.monitor.overdue_days);
-    days > 0 && now > after(since, days * 86_400)
 }

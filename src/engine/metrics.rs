@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::Timestamp;
 use maint_core::api::Phase;
 use maint_core::config::Settings;
+use maint_core::facts::Facts;
 use maint_core::metrics::{self, Labels, Metric, Runs, label};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -84,6 +85,15 @@ impl Metrics {
     pub(crate) fn set(&self, group: Group, metrics: Vec<Metric>) {
         if let Some(term) = &mut self.values().term {
             term.groups.insert(group, metrics);
+        }
+    }
+
+    /// Records which pool each node is in.
+    pub(crate) fn set_pools(&self, facts: &Facts) {
+        if let Some(term) = &mut self.values().term
+            && let Some(runs) = &mut term.runs
+        {
+            runs.set_pools(facts, &term.settings);
         }
     }
 

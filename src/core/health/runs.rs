@@ -11,7 +11,8 @@ use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
 use crate::api::{NextStep, Phase, Time, Trigger};
-use crate::backlog::{FirstRequests, is_overdue};
+use crate::backlog::FirstRequests;
+use crate::fleet;
 use crate::text::{count, list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
@@ -85,8 +86,9 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
     let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::of(input.records));
     let mut late: Vec<&Maintenance> = input.records.iter().filter(|record| record.phase() == Phase::Pending).collect();
     late.retain(|record| {
+        let schedule = fleet::schedule_of(input.facts, input.settings, &record.spec.node_name);
         record.spec.trigger == Trigger::Unattended
-            && first.since(record).is_some_and(|since| is_overdue(since, input.settings, input.now))
+            && first.since(record).is_some_and(|since| schedule.is_overdue(since, days, input.now))
     });
     late.sort_by_cached_key(|record| first.since(record));
     let (oldest, level) = match late.iter().find(|record| !is_on_hold(input, &record.spec.node_name)) {

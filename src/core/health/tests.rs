@@ -28,6 +28,16 @@ fn failed<T>(kind: FailureKind) -> Observation<T> {
 }
 
 impl Cluster {
+    /// Adds a request that is eight days old, a daily and a monthly window, and more settings.
+    fn waits_with(&mut self, settings: &str) {
+        let windows = "windows = [
+            { name = 'daily', days = 'mon-sun', start = '03:00', duration = '1h', zone = 'UTC' },
+            { name = 'monthly', days = 'first sun', start = '03:00', duration = '1h', zone = 'UTC' },
+        ]";
+        self.settings = Settings::parse(&format!("{windows}\n{settings}"), "f").expect("settings");
+        self.runs(&[("Pending", 8 * DAY)]);
+    }
+
     fn healthy() -> Self {
         let replica = json!({
             "metadata": {"name": "maint-0", "namespace": "maint", "creationTimestamp": ago(DAY)}, "spec": {},
@@ -215,6 +225,9 @@ fn a_request_may_wait_but_not_for_ever() {
         ("a week", |c| c.runs(&[("Pending", 7 * DAY)]), ""),
         ("longer", |c| c.runs(&[("Pending", 7 * DAY + 1)]), OVERDUE),
         ("a new request for the same boot", |c| c.runs(&[("Cancelled", 8 * DAY), ("Pending", 5)]), OVERDUE),
+        ("a blackout", |c| c.waits_with("blackouts = [{ name = 'b', from = '11-25', to = '11-26', zone = 'UTC' }]"), ""),
+        ("a short blackout", |c| c.waits_with("blackouts = [{ name = 'b', from = '11-25 12:00', zone = 'UTC' }]"), OVERDUE),
+        ("its pool has a monthly window", |c| c.waits_with("pools = [{ name = 'p', selector = '!none', windows = ['monthly'] }]"), ""),
         ("never overdue", |c| { c.runs(&[("Pending", 99 * DAY)]); c.settings.monitor.overdue_days = 0; }, ""),
         ("on hold", |c| { c.hold(); c.runs(&[("Pending", 5)]); }, "warning waits-for-user: maint release worker2"),
         ("on hold without a request", Cluster::hold, ""),

@@ -7,8 +7,9 @@ use jiff::Timestamp;
 use super::{MAX_LABELED_NODES, Metric, count, label};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
 use crate::api::{GateId, Phase, Reason, Status, Time, Trigger};
-use crate::backlog::{FirstRequests, is_overdue};
+use crate::backlog::FirstRequests;
 use crate::config::Settings;
+use crate::facts::Facts;
 use crate::gates::GATES;
 
 /// The reason of a request that no gate blocks.
@@ -22,6 +23,8 @@ type Decision = (&'static str, &'static str);
 pub struct Runs {
     unfinished: BTreeMap<String, Unfinished>,
     requested: FirstRequests,
+    /// By node, the name of its pool.
+    pools: BTreeMap<String, String>,
     decisions: BTreeMap<Decision, i64>,
     results: BTreeMap<Phase, i64>,
     evicted: i64,
@@ -41,6 +44,16 @@ struct Unfinished {
 }
 
 impl Runs {
+    /// Records the pool of each node, whose windows determine when its reboot is overdue.
+    pub fn set_pools(&mut self, facts: &Facts, settings: &Settings) {
+        if facts.nodes.known().is_some() {
+            let nodes = facts.nodes.good();
+            self.pools = nodes
+                .filter_map(|node| Some((node.metadata.name.clone(), settings.pool_of(node)?.name.clone())))
+                .collect();
+        }
+    }
+
     /// Records the stored Maintenances at the start of a term. Returns the phase durations of the finished ones.
     pub fn restore(&mut self, records: &[Maintenance]) -> Vec<(Phase, i64)> {
         let mut oldest_first: Vec<&Maintenance> = records.iter().collect();
@@ -143,7 +156,10 @@ impl Runs {
             self.unfinished.values().filter_map(|run| Some((run.waits_since?, run.node.as_str()))).collect();
         waiting.sort_unstable();
         waiting.dedup();
-        let overdue = waiting.iter().filter(|(since, _)| is_overdue(*since, settings, now));
+        let overdue = waiting.iter().filter(|(since, node)| {
+            let pool = settings.pools.iter().find(|pool| self.pools.get(*node) == Some(&pool.name));
+            settings.schedule_of(pool).is_overdue(*since, settings.monitor.overdue_days, now)
+        });
         let age = waiting.first().map_or(0, |(since, _)| now.duration_since(*since).as_secs());
         [
             Metric::single("reboot_backlog", "Nodes that wait for an unattended reboot", Some(waiting.len())),

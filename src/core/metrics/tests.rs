@@ -66,6 +66,15 @@ fn a_new_leader_exports_the_same_totals_and_backlog() {
     for (name, labels, expected) in rows {
         assert_eq!(value(&metrics, name, labels), Some(expected), "{name} {labels:?}");
     }
+    let monthly = "windows = [
+        { name = 'daily', days = 'mon-sun', start = '03:00', duration = '1h', zone = 'UTC' },
+        { name = 'monthly', days = 'first sun', start = '03:00', duration = '1h', zone = 'UTC' },
+    ]\npools = [{ name = 'p', selector = '!none', windows = ['monthly'] }]";
+    let monthly = Settings::parse(monthly, "f").expect("settings");
+    assert_eq!(value(&second.metrics(&monthly, now()), "reboots_overdue", &[]), Some(1));
+    let nodes = crate::gates::testing::known(&[crate::gates::testing::node("n1")]);
+    second.set_pools(&Facts { nodes, ..Facts::default() }, &monthly);
+    assert_eq!(value(&second.metrics(&monthly, now()), "reboots_overdue", &[]), Some(0));
     second.remove("n1-2");
     assert_eq!(value(&second.metrics(&Settings::default(), now()), "reboot_backlog", &[]), Some(0));
 }

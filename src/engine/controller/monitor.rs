@@ -128,6 +128,7 @@ impl<O: Observe, F: Fenced, R: Records + RebootRequests> Monitor<O, F, R> {
             self.sinks.metrics.set(Group::Dns, metrics::of_dns(dns));
         }
         self.sinks.metrics.set(Group::Cluster, metrics::of_cluster(&facts, settings, now));
+        self.sinks.metrics.set_pools(&facts);
         if step.finding.is_some() {
             self.sinks.pending_state.add(ObservedState::of(
                 &facts,
