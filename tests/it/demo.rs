@@ -162,6 +162,7 @@ fn subcommands_work_on_the_served_cluster() {
     watches_until_ctrl_c(&kubeconfig);
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
+    crate::reboot::assert_requests_are_queued(&kubeconfig);
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");
     assert!(served.0.wait().expect("it ends").success(), "the scenario ended as expected");

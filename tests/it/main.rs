@@ -32,7 +32,6 @@ mod notify;
 mod page;
 mod plan;
 mod post_check;
-#[cfg(target_os = "linux")]
 mod reboot;
 mod released;
 mod runbooks;

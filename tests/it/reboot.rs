@@ -2,13 +2,11 @@
 
 use serde_json::Value;
 
-use crate::demo::serve;
 use crate::support::maint;
 
-#[test]
-fn requests_are_queued_shown_and_cancelled() {
-    let (_served, kubeconfig, _) = serve("smooth");
-    let run = |arguments: &[&str]| maint(&[arguments, &["--kubeconfig", &kubeconfig]].concat());
+/// Queues requests, finds their cause in the output, and cancels one. The others stay pending.
+pub fn assert_requests_are_queued(kubeconfig: &str) {
+    let run = |arguments: &[&str]| maint(&[arguments, &["--kubeconfig", kubeconfig]].concat());
     let rows: &[(&[&str], i32, &str)] = &[
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),

@@ -34,7 +34,7 @@ fn record(phase: &str) -> Value {
 #[test]
 fn usage_errors_need_no_cluster() {
     let rows: &[(&str, &[&str], &str)] = &[
-        ("no node", &["reboot"], "error: the following required arguments were not provided:\n  <NODE>"),
+        ("no node", &["reboot"], "error: the following required arguments were not provided:\n  <NODE|"),
         (
             "an unknown scope",
             &["reboot", "w", "--scope", "rebot", "--yes"],

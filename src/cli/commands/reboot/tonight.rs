@@ -41,7 +41,7 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
     }
     let (settings, now) = (session.leader_settings(), session.clock.now());
     if settings.mode == Mode::Observe {
-        return never("the mode is observe", "set mode = \"auto\" and a window");
+        return never("the mode is observe", "set a window, and the mode to auto or approve");
     }
     let input = preview::Input { facts, settings, leader: None, scope: None, manual: false, now, at: None };
     let preview = preview::request(&input, &target.spec, scope, target.action.clone());
@@ -89,7 +89,8 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
     }
     print(common, &RebootReport::new(rows, session.now()))?;
     let limit = session.leader_settings().max_nodes_per_window;
-    if usize::try_from(limit).is_ok_and(|limit| limit < targets.len()) {
+    // Pools have their own limits.
+    if session.leader_settings().pools.is_empty() && usize::try_from(limit).is_ok_and(|limit| limit < targets.len()) {
         let limit = count(limit, "node");
         terminal::stderr(&format!("note: max_nodes_per_window allows {limit} in a window; the others wait\n"))?;
     }

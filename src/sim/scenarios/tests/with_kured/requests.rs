@@ -31,8 +31,11 @@ const ONCE: Scenario = Scenario {
 };
 
 fn check(scenario: &Scenario, requested_by: &str) {
-    let result = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
-    let found = scenario.differences(&result);
+    check_result(scenario, &run_scenario(scenario, &Plan { seed: 1, ..Plan::default() }), requested_by);
+}
+
+fn check_result(scenario: &Scenario, result: &KuredResult, requested_by: &str) {
+    let found = scenario.differences(result);
     assert!(found.is_empty(), "{found:#?}\n{:#?}\n{}", result.violations, result.details());
     let of_n1: Vec<_> = result.end.records.iter().filter(|record| record.spec.node_name == "n1").collect();
     assert!(of_n1.iter().all(|record| record.spec.requested_by == requested_by), "{}", result.details());
@@ -113,7 +116,11 @@ fn a_label_reboots_with_a_pod_unless_it_is_withdrawn_or_the_node_has_rebooted() 
         boots: [1, 0, 1],
         ..ONCE
     };
-    check(&scenario, "label reboot=true");
+    let mut result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    // The invariants report the script's own reboot, which had no grant.
+    let found: Vec<String> = result.violations.drain(..).map(|violation| violation.what).collect();
+    assert!(found.len() == 1 && found[0].starts_with("node n3 rebooted although"), "{found:?}");
+    check_result(&scenario, &result, "label reboot=true");
 }
 
 #[test]
