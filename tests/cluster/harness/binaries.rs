@@ -38,9 +38,10 @@ impl Binaries {
         self.provided.join(program)
     }
 
-    /// `maint` or `fake-kured`.
+    /// `maint` or `fake-kured`. `MAINT_TEST_BINARY` replaces the workspace's maint.
     pub fn built(&self, program: &str) -> PathBuf {
-        self.built.join(program)
+        let given = std::env::var_os("MAINT_TEST_BINARY").filter(|_| program == "maint");
+        given.map_or_else(|| self.built.join(program), PathBuf::from)
     }
 }
 
