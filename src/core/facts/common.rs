@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::{Fields, Malformed};
+use super::{Fields, Malformed, Shared, SharedString};
 use crate::api::names::ANNOTATION_EXEMPT;
 use crate::selector::LabelSelector;
 
@@ -18,7 +18,7 @@ pub struct Metadata {
     /// `metadata.uid`; empty where a dump lacks it.
     pub uid: String,
     /// `metadata.labels`.
-    pub labels: BTreeMap<String, String>,
+    pub labels: Shared<BTreeMap<String, String>>,
     /// The annotations that maint reads, see [`Metadata::RETAINED_ANNOTATIONS`].
     pub annotations: BTreeMap<String, String>,
     /// `metadata.deletionTimestamp`: when the grace period ends.
@@ -48,7 +48,7 @@ impl Metadata {
             name: metadata.str("name")?.to_owned(),
             namespace: metadata.optional_str("namespace")?.unwrap_or_default().to_owned(),
             uid: metadata.optional_str("uid")?.unwrap_or_default().to_owned(),
-            labels: metadata.string_map("labels")?,
+            labels: metadata.string_map("labels")?.into(),
             annotations,
             deletion_timestamp: metadata.optional_time("deletionTimestamp")?,
             created: metadata.optional_time("creationTimestamp")?,
@@ -70,7 +70,7 @@ pub struct MinimalMetadata {
     /// `metadata.name`.
     pub name: String,
     /// `metadata.namespace`.
-    pub namespace: String,
+    pub namespace: SharedString,
     /// `metadata.deletionTimestamp`.
     pub deletion_timestamp: Option<Timestamp>,
     /// Annotation `maint.dev/exempt`.
@@ -82,7 +82,7 @@ impl MinimalMetadata {
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let Metadata { name, namespace, deletion_timestamp, annotations, .. } = Metadata::of(root)?;
         let exemption = annotations.get(ANNOTATION_EXEMPT).map(|reason| reason.as_str().into());
-        Ok(Self { name, namespace, deletion_timestamp, exemption })
+        Ok(Self { name, namespace: namespace.into(), deletion_timestamp, exemption })
     }
 
     /// `namespace/name`, or the name alone.
@@ -91,25 +91,25 @@ impl MinimalMetadata {
     }
 }
 
-/// A small string map, sorted by key. A `BTreeMap` allocates about 500 bytes for its first entry.
+/// A small string map with few distinct values, sorted by key. A `BTreeMap` allocates about 500 bytes for its first entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct SmallMap(Box<[(String, String)]>);
+pub struct SmallMap(Box<[(Box<str>, SharedString)]>);
 
 impl SmallMap {
     /// The value of a key.
-    pub fn get(&self, key: &str) -> Option<&String> {
+    pub fn get(&self, key: &str) -> Option<&str> {
         self.entries().find(|(known, _)| *known == key).map(|(_, value)| value)
     }
 
     /// Keys and values.
-    pub fn entries(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.0.iter().map(|(key, value)| (key, value))
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(key, value)| (&**key, value.as_str()))
     }
 }
 
 impl From<BTreeMap<String, String>> for SmallMap {
     fn from(map: BTreeMap<String, String>) -> Self {
-        Self(map.into_iter().collect())
+        Self(map.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
     }
 }
 
@@ -177,13 +177,13 @@ impl TriState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Condition {
     /// `type`
-    pub kind: String,
+    pub kind: SharedString,
     /// `status`
     pub status: TriState,
     /// `reason`; empty if not set.
-    pub reason: String,
+    pub reason: SharedString,
     /// `message`; empty if not set.
-    pub message: String,
+    pub message: SharedString,
     /// `lastTransitionTime`
     pub last_transition: Option<Timestamp>,
     /// `lastHeartbeatTime` (Nodes) or `lastProbeTime` (Longhorn).
@@ -211,10 +211,10 @@ impl Condition {
         };
         let heartbeat = entry.optional_time("lastHeartbeatTime")?;
         Ok(Self {
-            kind: entry.str("type")?.to_owned(),
+            kind: entry.str("type")?.into(),
             status,
-            reason: entry.optional_str("reason")?.unwrap_or_default().to_owned(),
-            message: entry.optional_str("message")?.unwrap_or_default().to_owned(),
+            reason: entry.shared_str("reason")?,
+            message: entry.shared_str("message")?,
             last_transition: entry.optional_time("lastTransitionTime")?,
             last_heartbeat: if heartbeat.is_some() { heartbeat } else { entry.optional_time("lastProbeTime")? },
         })

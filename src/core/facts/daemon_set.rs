@@ -62,7 +62,7 @@ impl DaemonSet {
 }
 
 /// The command line, environment and mounts of a container.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Container {
     /// `name`
     pub name: String,

@@ -5,7 +5,7 @@
 //! DaemonSets first and lists pods with their selectors, which avoids listing all pods in the cluster.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Container, Fields, Malformed, Metadata, TriState};
+use super::{Condition, Container, Fields, Malformed, Metadata, Shared, TriState};
 use crate::api::SourceId;
 
 /// A kured pod.
@@ -16,7 +16,7 @@ pub struct KuredPod {
     /// `spec.nodeName`; none while it is not scheduled.
     pub node_name: Option<String>,
     /// `spec.containers`, with command, arguments and environment.
-    pub containers: Vec<Container>,
+    pub containers: Shared<Vec<Container>>,
     /// `status.phase`
     pub phase: String,
     /// `status.conditions`
@@ -110,7 +110,7 @@ impl Source for KuredPod {
             revision: metadata.labels.get("controller-revision-hash").cloned(),
             metadata,
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
-            containers: Container::list(&spec)?,
+            containers: Container::list(&spec)?.into(),
             phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
             conditions: Condition::list(&status)?,
             ip: status.optional_str("podIP")?.map(str::to_owned),

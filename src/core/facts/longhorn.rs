@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, MinimalMetadata, SmallMap};
+use super::{Condition, Fields, Malformed, MinimalMetadata, SharedString, SmallMap};
 use crate::api::SourceId;
 
 pub use system::{Attachment, Disk, DiskSpace, InstanceManager, Node, Ticket};
@@ -40,49 +40,49 @@ pub struct Volume {
     /// `spec.size` in bytes. The API stores it as a string.
     pub size: i64,
     /// `spec.accessMode`: rwo, rwx or rwop; empty if not set.
-    pub access_mode: String,
+    pub access_mode: SharedString,
     /// `spec.migratable`: the volume is rwx only for live migration and has no share manager. Absent means false.
     pub migratable: bool,
     /// `spec.dataEngine`, in 1.5 `spec.backendStoreDriver`: v1 or v2; empty before.
-    pub data_engine: String,
+    pub data_engine: SharedString,
     /// `spec.dataLayout.type` (1.13): replicated or sharded; empty means replicated.
-    pub data_layout: String,
+    pub data_layout: SharedString,
     /// `spec.Standby`: a disaster-recovery volume; absent means false.
     pub standby: bool,
     /// `spec.replicaSoftAntiAffinity`: enabled, disabled, or ignored (use the global setting). Empty before 1.4.
-    pub soft_anti_affinity: String,
+    pub soft_anti_affinity: SharedString,
     /// `spec.replicaZoneSoftAntiAffinity`, with the same values.
-    pub zone_soft_anti_affinity: String,
+    pub zone_soft_anti_affinity: SharedString,
     /// `spec.replicaDiskSoftAntiAffinity`, with the same values.
-    pub disk_soft_anti_affinity: String,
+    pub disk_soft_anti_affinity: SharedString,
     /// `spec.nodeSelector`: the tags that a node needs to host a replica.
     pub node_selector: Vec<String>,
     /// `spec.diskSelector`: the tags that a disk needs to host a replica.
     pub disk_selector: Vec<String>,
     /// `spec.image`, in 1.5 `spec.engineImage`: the engine image.
-    pub image: String,
+    pub image: SharedString,
     /// `spec.backingImage`; empty if it has none.
-    pub backing_image: String,
+    pub backing_image: SharedString,
     /// `spec.dataLocality`: disabled, best-effort or strict-local.
-    pub data_locality: String,
+    pub data_locality: SharedString,
     /// `spec.offlineRebuilding` (1.9): enabled, disabled, or ignored (use the global setting).
-    pub offline_rebuilding: String,
+    pub offline_rebuilding: SharedString,
     /// `status.actualSize` in bytes; 0 if not reported.
     pub actual_size: i64,
     /// `spec.migrationNodeID`; empty when not migrating.
-    pub migration_node: String,
+    pub migration_node: SharedString,
     /// `status.state`
-    pub state: String,
+    pub state: SharedString,
     /// `status.robustness`
-    pub robustness: String,
+    pub robustness: SharedString,
     /// `status.currentNodeID`; empty when detached.
-    pub current_node: String,
+    pub current_node: SharedString,
     /// `status.lastDegradedAt`
     pub last_degraded_at: Option<Timestamp>,
     /// `status.switchoverState` (1.12); empty when idle.
-    pub switchover_state: String,
+    pub switchover_state: SharedString,
     /// `status.shareState` of a shared (rwx) volume: running, starting, stopping, stopped, error or unknown; empty for others.
-    pub share_state: String,
+    pub share_state: SharedString,
     /// `status.restoreRequired`: the volume must be restored from a backup.
     pub restore_required: bool,
     /// `status.expansionRequired`: the volume expands when it is next attached.
@@ -90,7 +90,7 @@ pub struct Volume {
     /// `namespace/name` of the claim from `status.kubernetesStatus`, used in messages.
     pub claim: Option<String>,
     /// `status.kubernetesStatus.pvName`: its PersistentVolume; empty if it has none.
-    pub persistent_volume: String,
+    pub persistent_volume: SharedString,
     /// `metadata.creationTimestamp`
     pub created: Option<Timestamp>,
     /// The Scheduled and Restore conditions. The case of their types differs between releases.
@@ -104,45 +104,46 @@ impl Source for Volume {
         let spec = root.object("spec")?;
         let status = root.object("status")?;
         let layout = spec.optional_object("dataLayout")?;
-        let data_layout = layout.map_or_else(|| Ok(String::new()), |layout| text(&layout, "type"))?;
+        let data_layout = layout.map_or_else(|| Ok(SharedString::default()), |layout| layout.shared_str("type"))?;
         let kubernetes = status.optional_object("kubernetesStatus")?;
         let kubernetes = kubernetes.as_ref();
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,
             number_of_replicas: number_of_replicas(&spec, &data_layout)?,
             size: bytes(&spec, "size")?.ok_or_else(|| spec.malformed("size", "is missing"))?,
-            access_mode: text(&spec, "accessMode")?,
+            access_mode: spec.shared_str("accessMode")?,
             migratable: spec.optional_bool("migratable")?.unwrap_or(false),
-            data_engine: match text(&spec, "dataEngine")? {
-                engine if engine.is_empty() => text(&spec, "backendStoreDriver")?,
+            data_engine: match spec.shared_str("dataEngine")? {
+                engine if engine.is_empty() => spec.shared_str("backendStoreDriver")?,
                 engine => engine,
             },
             data_layout,
             standby: spec.optional_bool("Standby")?.unwrap_or(false),
-            soft_anti_affinity: text(&spec, "replicaSoftAntiAffinity")?,
-            zone_soft_anti_affinity: text(&spec, "replicaZoneSoftAntiAffinity")?,
-            disk_soft_anti_affinity: text(&spec, "replicaDiskSoftAntiAffinity")?,
+            soft_anti_affinity: spec.shared_str("replicaSoftAntiAffinity")?,
+            zone_soft_anti_affinity: spec.shared_str("replicaZoneSoftAntiAffinity")?,
+            disk_soft_anti_affinity: spec.shared_str("replicaDiskSoftAntiAffinity")?,
             node_selector: spec.strings("nodeSelector")?,
             disk_selector: spec.strings("diskSelector")?,
-            image: match text(&spec, "image")? {
-                image if image.is_empty() => text(&spec, "engineImage")?,
+            image: match spec.shared_str("image")? {
+                image if image.is_empty() => spec.shared_str("engineImage")?,
                 image => image,
             },
-            backing_image: text(&spec, "backingImage")?,
-            data_locality: text(&spec, "dataLocality")?,
-            offline_rebuilding: text(&spec, "offlineRebuilding")?,
+            backing_image: spec.shared_str("backingImage")?,
+            data_locality: spec.shared_str("dataLocality")?,
+            offline_rebuilding: spec.shared_str("offlineRebuilding")?,
             actual_size: status.optional_i64("actualSize")?.unwrap_or_default(),
-            migration_node: spec.str("migrationNodeID")?.to_owned(),
-            state: status.str("state")?.to_owned(),
-            robustness: status.str("robustness")?.to_owned(),
-            current_node: text(&status, "currentNodeID")?,
+            migration_node: spec.str("migrationNodeID")?.into(),
+            state: status.str("state")?.into(),
+            robustness: status.str("robustness")?.into(),
+            current_node: status.shared_str("currentNodeID")?,
             last_degraded_at: status.optional_time("lastDegradedAt")?,
-            switchover_state: text(&status, "switchoverState")?,
-            share_state: text(&status, "shareState")?,
+            switchover_state: status.shared_str("switchoverState")?,
+            share_state: status.shared_str("shareState")?,
             restore_required: status.bool("restoreRequired")?,
             expansion_required: status.bool("expansionRequired")?,
             claim: kubernetes.map_or(Ok(None), claim)?,
-            persistent_volume: kubernetes.map_or_else(|| Ok(String::new()), |status| text(status, "pvName"))?,
+            persistent_volume: kubernetes
+                .map_or_else(|| Ok(SharedString::default()), |status| status.shared_str("pvName"))?,
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
             conditions: conditions(&status, &["Scheduled", "Restore"])?,
         })
@@ -198,10 +199,6 @@ fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Mal
     Ok(all)
 }
 
-fn text(from: &Fields<'_>, key: &str) -> Result<String, Malformed> {
-    Ok(from.optional_str(key)?.unwrap_or_default().to_owned())
-}
-
 /// Reads a byte count, which Longhorn stores as a string (`json:",string"`).
 fn bytes(from: &Fields<'_>, key: &str) -> Result<Option<i64>, Malformed> {
     let Some(text) = from.optional_str(key)? else { return Ok(None) };
@@ -247,9 +244,9 @@ pub struct Replica {
     /// Name, deletion.
     pub metadata: MinimalMetadata,
     /// `spec.volumeName`
-    pub volume: String,
+    pub volume: SharedString,
     /// `spec.nodeID`; empty while unscheduled.
-    pub node: String,
+    pub node: SharedString,
     /// `spec.healthyAt`: set when it was first read-write, cleared before a rebuild.
     pub healthy_at: Option<Timestamp>,
     /// `spec.failedAt`: set on failure, cleared before a rebuild.
@@ -258,7 +255,7 @@ pub struct Replica {
     /// and not health.
     pub was_used: bool,
     /// `spec.diskID`; empty while unscheduled.
-    pub disk: String,
+    pub disk: SharedString,
     /// `spec.evictionRequested` (since 1.6) or `status.evictionRequested` (before 1.10): the replica must move.
     pub eviction_requested: bool,
     /// `spec.rebuildRetryCount`; 0 if not set.
@@ -284,12 +281,12 @@ impl Source for Replica {
         let status = root.optional_object("status")?;
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,
-            volume: spec.str("volumeName")?.to_owned(),
-            node: spec.str("nodeID")?.to_owned(),
+            volume: spec.str("volumeName")?.into(),
+            node: spec.str("nodeID")?.into(),
             healthy_at: required_time(&spec, "healthyAt")?,
             failed_at: required_time(&spec, "failedAt")?,
             was_used: spec.optional_time("lastHealthyAt")?.is_some() || spec.optional_time("lastFailedAt")?.is_some(),
-            disk: text(&spec, "diskID")?,
+            disk: spec.shared_str("diskID")?,
             eviction_requested: eviction_requested(&spec, status.as_ref())?,
             rebuild_retries: spec.optional_i64("rebuildRetryCount")?.unwrap_or_default(),
         })
@@ -302,13 +299,14 @@ pub struct Engine {
     /// Name, deletion.
     pub metadata: MinimalMetadata,
     /// `spec.volumeName`
-    pub volume: String,
+    pub volume: SharedString,
     /// `status.replicaModeMap`: RW, WO or ERR by replica name.
     pub replica_modes: SmallMap,
-    /// `status.currentReplicaAddressMap`: `ip:port` by replica name.
+    /// `status.currentReplicaAddressMap`: `ip:port` by replica name. Unless a rebuild is listed, only the replicas
+    /// without a mode are retained.
     pub replica_addresses: SmallMap,
     /// `status.currentState`: running, stopped, error ...; empty before the first report.
-    pub current_state: String,
+    pub current_state: SharedString,
     /// `status.currentSize` in bytes, stored as a string in the API. `None` before the first report.
     pub current_size: Option<i64>,
     /// `status.isExpanding`; none before the first report (it is always written afterwards).
@@ -365,12 +363,14 @@ impl Source for Engine {
                 backing_up.push(name.to_owned());
             }
         }
+        let (modes, mut addresses) = (status.string_map("replicaModeMap")?, addresses(&status)?);
+        addresses.retain(|replica, _| !rebuilds.is_empty() || !modes.contains_key(replica));
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,
-            volume: root.object("spec")?.str("volumeName")?.to_owned(),
-            replica_modes: status.string_map("replicaModeMap")?.into(),
-            replica_addresses: addresses(&status)?.into(),
-            current_state: text(&status, "currentState")?,
+            volume: root.object("spec")?.str("volumeName")?.into(),
+            replica_modes: modes.into(),
+            replica_addresses: addresses.into(),
+            current_state: status.shared_str("currentState")?,
             current_size: bytes(&status, "currentSize")?,
             is_expanding: status.optional_bool("isExpanding")?,
             rebuilds,

@@ -3,7 +3,7 @@
 use super::{Fields, Malformed};
 
 /// An entry of `volumeMounts`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Mount {
     /// `mountPath`
     pub path: String,

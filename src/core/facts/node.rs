@@ -1,7 +1,7 @@
 //! Nodes.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, PodRequirements, Resources};
+use super::{Condition, Fields, Item, Listed, Malformed, Metadata, PodRequirements, Resources};
 use crate::api::{Document, Owner, SourceId, names};
 
 /// A Node.
@@ -94,6 +94,19 @@ impl Node {
     /// Whether the node is labeled as an etcd member.
     pub fn is_etcd(&self) -> bool {
         self.metadata.labels.contains_key(names::LABEL_ETCD)
+    }
+}
+
+impl Listed<Node> {
+    /// The node of this name, unless it is missing or malformed. The API lists nodes by name, which makes this fast.
+    pub fn named(&self, name: &str) -> Option<&Node> {
+        let items = self.known()?;
+        let first =
+            items.partition_point(|item| matches!(item, Item::Good(node) if node.metadata.name.as_str() < name));
+        match items.get(first) {
+            Some(Item::Good(node)) if node.metadata.name == name => Some(node),
+            _ => self.good().find(|node| node.metadata.name == name),
+        }
     }
 }
 

@@ -244,5 +244,6 @@ fn ips(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
     if found.is_empty() {
         found.extend(status.optional_str("podIP")?.map(str::to_owned));
     }
+    found.shrink_to_fit();
     Ok(found)
 }

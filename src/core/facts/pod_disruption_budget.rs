@@ -198,7 +198,9 @@ mod tests {
             let budget = budget(spec);
             let pod = |namespace: &str| Metadata {
                 namespace: namespace.to_owned(),
-                labels: serde_json::from_value(labels.clone()).expect("labels"),
+                labels: serde_json::from_value::<std::collections::BTreeMap<_, _>>(labels.clone())
+                    .expect("labels")
+                    .into(),
                 ..Metadata::default()
             };
             assert_eq!(budget.covers(&pod("shop")), expected, "{row}");

@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::Malformed;
 use super::trace::Trace;
+use super::{Malformed, SharedString};
 
 /// An object inside a document, with its path.
 #[derive(Debug, Clone)]
@@ -100,6 +100,11 @@ impl<'a> Fields<'a> {
     /// Fails if the field is missing, null or of another type. The same applies to all readers of required fields.
     pub fn str(&self, key: &str) -> Result<&'a str, Malformed> {
         self.required(key, self.optional_str(key))
+    }
+
+    /// Reads a string that many objects repeat. An unset string is empty.
+    pub fn shared_str(&self, key: &str) -> Result<SharedString, Malformed> {
+        Ok(self.optional_str(key)?.unwrap_or_default().into())
     }
 
     /// Reads an optional boolean.

@@ -22,6 +22,11 @@ pub struct ReplicaSet {
 impl ReplicaSet {
     /// The source for the CloudNativePG operator. [`crate::gates::follow_up`] narrows it.
     pub const CNPG_OPERATORS: SourceSpec = SourceSpec { id: SourceId::CnpgOperators, ..<Self as Source>::SPEC };
+
+    /// Whether its status counts all desired pods as Ready.
+    pub const fn is_ready(&self) -> bool {
+        self.ready_replicas >= self.replicas
+    }
 }
 
 impl Source for ReplicaSet {
@@ -44,7 +49,10 @@ impl Source for ReplicaSet {
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: root.object("status")?.optional_i64("readyReplicas")?.unwrap_or_default(),
             controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),
-            failure: Condition::list(&root.object("status")?)?.into_iter().find(is_failure).map(|one| one.message),
+            failure: Condition::list(&root.object("status")?)?
+                .into_iter()
+                .find(is_failure)
+                .map(|one| one.message.to_string()),
         })
     }
 }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, MinimalMetadata};
+use super::{Fields, Malformed, MinimalMetadata, SharedString};
 use crate::api::SourceId;
 
 /// A VolumeAttachment.
@@ -12,9 +12,9 @@ pub struct VolumeAttachment {
     /// Name and deletion.
     pub metadata: MinimalMetadata,
     /// `spec.attacher`: the CSI driver.
-    pub attacher: String,
+    pub attacher: SharedString,
     /// `spec.nodeName`
-    pub node_name: String,
+    pub node_name: SharedString,
     /// `spec.source.persistentVolumeName`; none for an inline volume.
     pub persistent_volume: Option<String>,
     /// `status.attached`
@@ -47,8 +47,8 @@ impl Source for VolumeAttachment {
         }
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,
-            attacher: spec.str("attacher")?.to_owned(),
-            node_name: spec.str("nodeName")?.to_owned(),
+            attacher: spec.str("attacher")?.into(),
+            node_name: spec.str("nodeName")?.into(),
             persistent_volume,
             attached: status.map_or(Ok(None), |status| status.optional_bool("attached"))?,
             created: root.object("metadata")?.optional_time("creationTimestamp")?,

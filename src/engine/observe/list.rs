@@ -176,6 +176,7 @@ async fn all_namespaces<S: Source>(
             }
         })?;
     }
+    items.shrink_to_fit();
     Ok(items)
 }
 

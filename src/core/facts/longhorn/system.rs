@@ -1,8 +1,8 @@
 //! Longhorn's nodes and disks, instance managers and volume attachments.
 
-use super::{Condition, Fields, Malformed, MinimalMetadata, Replica, Source, SourceSpec, conditions, spec, text};
+use super::{Condition, Fields, Malformed, MinimalMetadata, Replica, Source, SourceSpec, conditions, spec};
 use crate::api::SourceId;
-use crate::facts::TriState;
+use crate::facts::{SharedString, TriState};
 
 /// A node as Longhorn sees it (`nodes.longhorn.io`); its name is that of the Kubernetes Node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct Node {
     /// `spec.tags`
     pub tags: Vec<String>,
     /// `status.zone`; empty if the node has none.
-    pub zone: String,
+    pub zone: SharedString,
     /// The Ready and Schedulable conditions.
     pub conditions: Vec<Condition>,
     /// `spec.disks` with `status.diskStatus`, by name.
@@ -35,13 +35,13 @@ pub struct Disk {
     /// `spec.disks.evictionRequested`
     pub eviction_requested: bool,
     /// `status.diskStatus.diskUUID`, which a replica's `spec.diskID` refers to. Empty before the first report.
-    pub uuid: String,
+    pub uuid: SharedString,
     /// `status.diskStatus.conditions`: Ready, Schedulable; none before the first report.
     pub conditions: Option<Vec<Condition>>,
     /// `spec.disks.tags`
     pub tags: Vec<String>,
     /// `spec.disks.diskType`: filesystem or block; empty before 1.5.
-    pub kind: String,
+    pub kind: SharedString,
     /// The disk's capacity and usage, if reported.
     pub space: Option<DiskSpace>,
 }
@@ -115,10 +115,10 @@ impl Source for Node {
                 name: name.to_owned(),
                 allow_scheduling: disk.bool("allowScheduling")?,
                 eviction_requested: disk.bool("evictionRequested")?,
-                uuid: report.map_or(Ok(String::new()), |report| text(report, "diskUUID"))?,
+                uuid: report.map_or(Ok(SharedString::default()), |report| report.shared_str("diskUUID"))?,
                 conditions: report.map(Condition::list).transpose()?,
                 tags: disk.strings("tags")?,
-                kind: text(&disk, "diskType")?,
+                kind: disk.shared_str("diskType")?,
                 space: report.map_or(Ok(None), |report| DiskSpace::of(&disk, report))?,
             });
         }
@@ -128,7 +128,7 @@ impl Source for Node {
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
             tags: spec.strings("tags")?,
-            zone: text(&status, "zone")?,
+            zone: status.shared_str("zone")?,
             conditions: conditions(&status, &["Ready", "Schedulable"])?,
             disks,
         })
@@ -141,13 +141,13 @@ pub struct InstanceManager {
     /// Name and deletion time. Its pod and PodDisruptionBudget have the same name.
     pub metadata: MinimalMetadata,
     /// `spec.nodeID`
-    pub node: String,
+    pub node: SharedString,
     /// `spec.type`: aio; engine or replica before 1.5.
-    pub kind: String,
+    pub kind: SharedString,
     /// `spec.dataEngine`: v1 or v2; empty before 1.6 means v1.
-    pub data_engine: String,
+    pub data_engine: SharedString,
     /// `status.currentState`: running, stopped, starting, error or unknown.
-    pub state: String,
+    pub state: SharedString,
     /// Names of the listed engines, running or not, from `status.instanceEngines` and from `status.instances` (removed
     /// in 1.11). The PodDisruptionBudget remains while any is listed.
     pub engines: Vec<String>,
@@ -160,7 +160,7 @@ impl Source for InstanceManager {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
-        let kind = spec.str("type")?.to_owned();
+        let kind = SharedString::from(spec.str("type")?);
         let names = |key: &str| -> Result<Vec<String>, Malformed> {
             Ok(status.members(key)?.into_iter().map(|(name, _)| name.to_owned()).collect())
         };
@@ -177,10 +177,10 @@ impl Source for InstanceManager {
         engines.dedup();
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,
-            node: spec.str("nodeID")?.to_owned(),
+            node: spec.str("nodeID")?.into(),
             kind,
-            data_engine: text(&spec, "dataEngine")?,
-            state: status.str("currentState")?.to_owned(),
+            data_engine: spec.shared_str("dataEngine")?,
+            state: status.str("currentState")?.into(),
             engines,
             has_instances,
         })
@@ -194,7 +194,7 @@ pub struct Attachment {
     /// Name, deletion.
     pub metadata: MinimalMetadata,
     /// `spec.volume`
-    pub volume: String,
+    pub volume: SharedString,
     /// `spec.attachmentTickets`
     pub tickets: Vec<Ticket>,
 }
@@ -203,9 +203,9 @@ pub struct Attachment {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticket {
     /// `type`, such as `csi-attacher`, `longhorn-api` (manual), `share-manager-controller` or `backup-controller`.
-    pub kind: String,
+    pub kind: SharedString,
     /// `nodeID`
-    pub node: String,
+    pub node: SharedString,
 }
 
 impl Source for Attachment {
@@ -216,8 +216,8 @@ impl Source for Attachment {
         let members = spec.members("attachmentTickets")?;
         let mut tickets = Vec::with_capacity(members.len());
         for (_, ticket) in members {
-            tickets.push(Ticket { kind: ticket.str("type")?.to_owned(), node: ticket.str("nodeID")?.to_owned() });
+            tickets.push(Ticket { kind: ticket.str("type")?.into(), node: ticket.str("nodeID")?.into() });
         }
-        Ok(Self { metadata: MinimalMetadata::of(root)?, volume: spec.str("volume")?.to_owned(), tickets })
+        Ok(Self { metadata: MinimalMetadata::of(root)?, volume: spec.str("volume")?.into(), tickets })
     }
 }

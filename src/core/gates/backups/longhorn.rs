@@ -94,7 +94,7 @@ pub(super) fn busy_nodes(facts: &Facts) -> Vec<&str> {
     let tickets = facts.longhorn_attachments.good().flat_map(|attachment| &attachment.tickets);
     let tickets = tickets.filter(|ticket| OPERATION_TICKETS.iter().any(|(kind, _)| *kind == ticket.kind));
     let nodes = volumes.map(|volume| &volume.current_node).chain(replicas.map(|replica| &replica.node));
-    nodes.chain(tickets.map(|ticket| &ticket.node)).map(String::as_str).collect()
+    nodes.chain(tickets.map(|ticket| &ticket.node)).map(|node| node.as_str()).collect()
 }
 
 const fn job<'a>(kind: &'a str, metadata: &'a Metadata, progress: &'a Progress, reason: Reason) -> Job<'a> {

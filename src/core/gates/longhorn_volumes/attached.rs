@@ -113,7 +113,7 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
     let mut seen: Vec<&str> = Vec::new();
     for engine in view.engines().map_or(&[][..], |(engines, _)| engines) {
         for (name, mode) in engine.replica_modes.entries() {
-            match mode.as_str() {
+            match mode {
                 "WO" if !is_ignored(name) => {
                     seen.push(name);
                     found.push(rebuild_problem(view, engine, name, "WO"));
@@ -130,8 +130,8 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
         }
         // A rebuild that neither map shows yet.
         for rebuild in engine.rebuilds.iter().filter(|rebuild| rebuild.is_rebuilding) {
-            let owner = engine.replica_addresses.entries().find(|(_, address)| **address == rebuild.address);
-            let name = owner.map_or(rebuild.address.as_str(), |(name, _)| name.as_str());
+            let owner = engine.replica_addresses.entries().find(|(_, address)| *address == rebuild.address);
+            let name = owner.map_or(rebuild.address.as_str(), |(name, _)| name);
             if !seen.contains(&name) && !is_ignored(name) {
                 seen.push(name);
                 found.push(rebuild_problem(view, engine, name, "isRebuilding"));
@@ -160,7 +160,7 @@ pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<
 }
 
 fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen_as: &str) -> Problem {
-    let address = engine.replica_addresses.get(name).map_or(name, String::as_str);
+    let address = engine.replica_addresses.get(name).unwrap_or(name);
     let progress = engine.rebuilds.iter().find(|rebuild| rebuild.is_rebuilding && rebuild.address == address);
     let at = progress.and_then(|rebuild| rebuild.progress).map(|percent| format!(" at {percent}%")).unwrap_or_default();
     let mut what = format!("is rebuilding replica {}{at}", view.short_name(name));
