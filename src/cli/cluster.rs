@@ -16,7 +16,7 @@ use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
 use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, get_with_retries};
-use maint_engine::controller::{KubeRecords, Records as _};
+use maint_engine::controller::{KubeRecords, KubeWatches, RecordChanges, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
 use maint_engine::observe::{KubeReader, LiveObserver};
 use maint_engine::ports::{Observe as _, Wanted};
@@ -173,6 +173,11 @@ impl Session {
             clock,
             client,
         }
+    }
+
+    /// Watches one Maintenance.
+    pub fn changes_of(&self, name: &str) -> RecordChanges {
+        KubeWatches::new(self.client.clone()).changes_of(name)
     }
 
     /// The current time, truncated to seconds as in a Maintenance.

@@ -24,6 +24,7 @@ mod reporter;
 mod state_writer;
 mod triggers;
 mod watch;
+mod write_pace;
 
 pub use manager::{Controller, ControllerEnd};
 pub use monitor::Monitor;
@@ -36,4 +37,4 @@ pub use recorder::Sinks;
 pub use records::{KubeRecords, Records};
 pub use reporter::{ReportContext, Reporter};
 pub use state_writer::{PendingState, StateWriter};
-pub use watch::{KubeWatches, WatchEvent, WatchEvents, WatchTarget, Watches};
+pub use watch::{KubeWatches, RecordChanges, WatchEvent, WatchEvents, WatchTarget, Watches};

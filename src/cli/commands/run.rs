@@ -177,6 +177,8 @@ impl Run {
 
 /// Waits for the grant, then claims the action by compare-and-swap.
 async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Result<ClaimOutcome> {
+    // The node is idle from the grant until the claim, so a change ends the wait for the next poll.
+    let mut changes = watcher.session.changes_of(name);
     loop {
         match watcher.poll().await? {
             PollResult::Deleted => return Ok(ClaimOutcome::Ended(WatchEnd::Deleted)),
@@ -190,7 +192,12 @@ async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Resu
                 }
             }
         }
-        if !watcher.tick().await {
+        let continues = tokio::select! {
+            biased;
+            continues = watcher.tick() => continues,
+            () = changes.changed() => true,
+        };
+        if !continues {
             return Ok(ClaimOutcome::Ended(watcher.interrupted()));
         }
     }

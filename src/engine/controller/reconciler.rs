@@ -22,13 +22,12 @@ use super::pods::PodWatch;
 use super::recorder::Recorder;
 use super::records::Records;
 use super::triggers::{Refresh, RequeueTriggers};
+use super::write_pace::WritePace;
 use crate::execute::{Fenced, WriteError};
 use crate::leader::LeaseGuard;
 use crate::ports::{Observe, Wanted};
-use crate::runtime::{Clock, Instant};
+use crate::runtime::Clock;
 
-/// Minimum interval between status writes.
-const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between refreshes triggered by budgets and pods, which change often during a rollout.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 /// The initial and maximum delay before reconciling again after a failure.
@@ -165,11 +164,11 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     }
 
     async fn reconcile_loop(&mut self) -> ReconcilerEnd {
-        let mut last_write: Option<Instant> = None;
+        let mut pace = WritePace::default();
         let mut retry = retries();
         let mut refresh = Refresh::Full;
         loop {
-            let wait = match self.reconcile(refresh, &mut last_write).await {
+            let wait = match self.reconcile(refresh, &mut pace).await {
                 Requeue::End(end) => return end,
                 Requeue::WaitUntil(at) => {
                     retry = retries();
@@ -195,7 +194,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         }
     }
 
-    async fn reconcile(&mut self, refresh: Refresh, last_write: &mut Option<Instant>) -> Requeue {
+    async fn reconcile(&mut self, refresh: Refresh, pace: &mut WritePace) -> Requeue {
         self.triggers.start_reconcile();
         self.evictions.start_refresh();
         let record = match self.ports.records.get(&self.name).await {
@@ -233,12 +232,12 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         let progress_only = is_progress_only(&record, &step);
         if progress_only {
             self.apply_effects(&record, &step).await;
-            if let Some(at) = self.deferred_write_time(&record, &step, *last_write) {
+            if let Some(at) = self.deferred_write_time(&record, &step, pace) {
                 return Requeue::WaitUntil(at.min(step.wake_at));
             }
         }
         let old = record.status.clone();
-        let record = match self.write(record, step.status.clone(), last_write).await {
+        let record = match self.write(record, step.status.clone(), pace).await {
             Ok(record) => record,
             Err(requeue) => return requeue,
         };
@@ -269,14 +268,8 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     }
 
     /// Returns when to write changed drain counters if the last write was less than a second ago.
-    fn deferred_write_time(
-        &self,
-        record: &Maintenance,
-        step: &Step,
-        last_write: Option<Instant>,
-    ) -> Option<jiff::Timestamp> {
-        let ago = self.clock.instant().duration_since(last_write?);
-        let left = MIN_WRITE_INTERVAL.checked_sub(ago).filter(|left| !left.is_zero())?;
+    fn deferred_write_time(&self, record: &Maintenance, step: &Step, pace: &WritePace) -> Option<jiff::Timestamp> {
+        let left = Some(pace.progress_delay(self.clock.instant())).filter(|left| !left.is_zero())?;
         let left = SignedDuration::try_from(left).ok()?;
         let other = record.status.as_ref() != Some(&step.status);
         other.then(|| self.clock.now().saturating_add(left).unwrap_or(jiff::Timestamp::MAX))
@@ -395,12 +388,12 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         step
     }
 
-    /// Writes the status if it changed, at most once per second, and submits new notifications.
+    /// Writes the status if it changed, at a limited rate, and submits new notifications.
     async fn write(
         &mut self,
         record: Maintenance,
         status: MaintenanceStatus,
-        last_write: &mut Option<Instant>,
+        pace: &mut WritePace,
     ) -> Result<Maintenance, Requeue> {
         let unchanged = record.status.as_ref() == Some(&status);
         mutant!(WritesAllTheTime => let unchanged = false);
@@ -408,14 +401,15 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             self.outbox.track(Some(&record), self.clock.now());
             return Ok(record);
         }
-        mutant!(WritesAllTheTime => *last_write = None);
-        if let Some(last) = *last_write {
-            self.clock.sleep_until(last + MIN_WRITE_INTERVAL).await;
+        mutant!(WritesAllTheTime => *pace = WritePace::default());
+        let delay = pace.delay(self.clock.instant());
+        if !delay.is_zero() {
+            self.clock.sleep(delay).await;
         }
         let before = record.phase();
         match self.ports.fenced.write_status(&self.guard, &record, &status).await {
             Ok(written) => {
-                *last_write = Some(self.clock.instant());
+                pace.record(self.clock.instant());
                 if written.phase().is_terminal() && !before.is_terminal() {
                     self.finished.notify_one();
                 }

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::BodyExt;
 use kube::client::Body;
 use maint_core::facts::{EndpointSlice, Item, Source};
@@ -26,6 +26,8 @@ const BUDGETS: &str = "/apis/policy/v1/poddisruptionbudgets";
 
 /// The server ends a watch after this time. Restarting it also detects dead connections.
 const SERVER_LIMIT: Duration = Duration::from_secs(40);
+/// The server ends the watch of [`RecordChanges`] after this many seconds.
+const RECORD_SECONDS: u64 = 3600;
 /// A connection that is silent for this long is considered dead.
 pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(45);
 /// Delay before restarting a failed watch.
@@ -154,6 +156,38 @@ impl KubeWatches {
     pub const fn new(client: kube::Client) -> Self {
         Self(client)
     }
+
+    /// Reports changes of one Maintenance, for a client that also polls it.
+    pub fn changes_of(&self, name: &str) -> RecordChanges {
+        let uri = format!("{RECORDS}?fieldSelector=metadata.name%3D{name}&watch=1&timeoutSeconds={RECORD_SECONDS}");
+        let events = stream::once(self.request(uri)).try_flatten();
+        let changes = events.take_while(|event| std::future::ready(event.is_ok())).map(drop);
+        RecordChanges(Box::pin(changes.chain(stream::pending())))
+    }
+
+    fn request(&self, uri: String) -> BoxFuture<'static, Result<WatchEvents, String>> {
+        let client = self.0.clone();
+        Box::pin(async move {
+            let request = http::Request::get(uri).body(Body::empty()).map_err(|error| error.to_string())?;
+            let response = client.send(request).await.map_err(|error| error.to_string())?;
+            if !response.status().is_success() {
+                return Err(format!("HTTP {}", response.status()));
+            }
+            let lines = Lines { body: response.into_body(), read: Vec::new() };
+            let changes: WatchEvents = Box::pin(stream::try_unfold(lines, Lines::next));
+            Ok(changes)
+        })
+    }
+}
+
+/// The changes of one Maintenance. The watch is not restarted, so there are none after it has failed or ended.
+pub struct RecordChanges(Pin<Box<dyn Stream<Item = ()> + Send>>);
+
+impl RecordChanges {
+    /// Waits for the next change. No change is lost if the future is dropped.
+    pub async fn changed(&mut self) {
+        self.0.next().await;
+    }
 }
 
 impl Watches for KubeWatches {
@@ -169,18 +203,7 @@ impl Watches for KubeWatches {
                 (format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"), '?')
             }
         };
-        let uri = format!("{path}{separator}watch=1&timeoutSeconds={}", limit.as_secs());
-        let client = self.0.clone();
-        Box::pin(async move {
-            let request = http::Request::get(uri).body(Body::empty()).map_err(|error| error.to_string())?;
-            let response = client.send(request).await.map_err(|error| error.to_string())?;
-            if !response.status().is_success() {
-                return Err(format!("HTTP {}", response.status()));
-            }
-            let lines = Lines { body: response.into_body(), read: Vec::new() };
-            let changes: WatchEvents = Box::pin(stream::try_unfold(lines, Lines::next));
-            Ok(changes)
-        })
+        self.request(format!("{path}{separator}watch=1&timeoutSeconds={}", limit.as_secs()))
     }
 }
 

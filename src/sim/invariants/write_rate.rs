@@ -12,7 +12,7 @@ use crate::trace::Step;
 const SHORT_PERIOD: SignedDuration = SignedDuration::from_secs(10);
 /// The period for rejected evictions, whose retries must back off.
 const LONG_PERIOD: SignedDuration = SignedDuration::from_secs(60);
-/// Status writes per Maintenance: one per second, plus a margin for failovers and lost responses.
+/// Status writes per Maintenance: one per second after a burst of eight, plus a margin for failovers and lost responses.
 const MAX_PER_MAINTENANCE: usize = 20;
 /// Evictions per pod.
 const MAX_PER_POD: usize = 12;
