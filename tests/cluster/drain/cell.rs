@@ -103,8 +103,8 @@ impl Cell {
         let compared = self.pods == 110 && self.seconds == "2" && self.budgets == Budgets::None;
         let pods = u32::try_from(self.pods).unwrap_or(u32::MAX);
         Targets {
-            faster: compared.then_some(9.0),
-            limit: (compared || self.budgets != Budgets::None).then_some(1.3),
+            faster: compared.then_some(4.0),
+            limit: compared.then_some(1.2).or((self.budgets != Budgets::None).then_some(1.3)),
             requests: (self.budgets == Budgets::None).then_some(f64::from(pods) * 1.2 + 20.0),
         }
     }
@@ -113,7 +113,7 @@ impl Cell {
 /// The targets of a cell. `None` means that there is no target.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Targets {
-    /// The minimum speedup over kubectl.
+    /// The minimum speedup over kubectl, from program start until the node is drained.
     pub faster: Option<f64>,
     /// The maximum ratio to the best possible time.
     pub limit: Option<f64>,
@@ -126,7 +126,9 @@ impl Targets {
     pub fn missed(&self, faster: f64, limit: f64, requests: f64) -> Vec<String> {
         let mut missed = vec![];
         if let Some(expected) = self.faster.filter(|expected| faster < *expected) {
-            missed.push(format!("{faster:.1} times faster than kubectl, expected at least {expected:.1}"));
+            missed.push(format!(
+                "{faster:.2} times faster than kubectl from program start, expected at least {expected:.1}"
+            ));
         }
         if let Some(expected) = self.limit.filter(|expected| limit > *expected) {
             missed.push(format!("{limit:.2} times the limit, expected at most {expected:.1}"));

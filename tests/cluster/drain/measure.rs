@@ -48,8 +48,15 @@ fn figures(cell: Cell, kubectl_drains: &[Drained], maint_drains: &[Drained]) -> 
     figure("ratio_kubectl", kubectl / maint, "times faster");
     figure("ratio_limit", steps, "times the limit");
     figure("ratio_overlapped_limit", overlapped, "times the limit");
-    figure("whole_kubectl", median_by(kubectl_drains, |one| one.free - one.started)?, "s");
-    figure("whole_maint", median_by(maint_drains, |one| one.free - one.started)?, "s");
+    let from_start = |what: &str, until: fn(&Drained) -> f64| -> Result<f64> {
+        let (kubectl, maint) = (median_by(kubectl_drains, until)?, median_by(maint_drains, until)?);
+        figure(&format!("{what}_kubectl"), kubectl, "s");
+        figure(&format!("{what}_maint"), maint, "s");
+        figure(&format!("ratio_{what}"), kubectl / maint, "times faster");
+        Ok(kubectl / maint)
+    };
+    from_start("empty", |one| one.gone - one.started)?;
+    let faster = from_start("whole", |one| one.free - one.started)?;
     figure("run_maint", median_by(maint_drains, |one| one.ended - one.started)?, "s");
     for (what, all) in [("requests_kubectl", kubectl_drains), ("requests", maint_drains)] {
         println!("figure {name}.{what} {:.0} requests", median_by(all, Drained::requests_while_draining)?);
@@ -58,7 +65,7 @@ fn figures(cell: Cell, kubectl_drains: &[Drained], maint_drains: &[Drained]) -> 
         println!("figure {name}.{what} {:.0} requests", median_by(all, Drained::requests)?);
     }
     let sent = median_by(maint_drains, Drained::requests_while_draining)?;
-    for missed in cell.targets().missed(kubectl / maint, steps, sent) {
+    for missed in cell.targets().missed(faster, steps, sent) {
         println!("target of {name} not reached: {missed}");
     }
     Ok(())
