@@ -4,6 +4,7 @@
 //! evaluates the gates exactly as `maint check` does, so both subcommands agree.
 
 mod action;
+mod all;
 mod clock;
 mod order;
 mod start;
@@ -21,11 +22,12 @@ use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strat
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
-use crate::gates::{self, GateInput, RunContext, evaluate, is_action_pod, sources_of};
+use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, is_action_pod, sources_of};
 use crate::requests::{trigger_action, triggers_of, unattended_action};
 use crate::state::{FindingTimes, fill_since_from_request};
 
 pub use action::{Reboot, Route, Routes};
+pub use all::{Options, nodes};
 pub use clock::TIME_DEPENDENT_GATES;
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use start::{Begin, StartTime};
@@ -136,7 +138,11 @@ impl Drain {
 /// Builds the preview for one node.
 /// Fails if the given scope, or that of the node's pending Maintenance, is not configured.
 pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
-    let records = active_maintenances(input, name);
+    Ok(build(input, name, intended(input, name, &active_maintenances(input, name))?))
+}
+
+/// The run that a node would get, given its active Maintenances.
+fn intended(input: &Input<'_>, name: &str, records: &[&Maintenance]) -> Result<Intended<'static>, UnknownName> {
     // A node should have only one active Maintenance. If it has two, the one in flight takes precedence.
     let waiting = records.iter().find(|record| record.phase == Phase::Pending).copied();
     let named = input.scope.or(waiting.map(|record| record.scope.as_str())).filter(|scope| !scope.is_empty());
@@ -152,7 +158,7 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
         _ => Trigger::Unattended,
     };
     let request = request.map(|record| record.metadata.name.clone());
-    Ok(build(input, name, Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() }))
+    Ok(Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() })
 }
 
 /// Builds the preview of a run that has not been requested yet. It would replace any pending request.
@@ -180,22 +186,46 @@ struct Intended<'a> {
 }
 
 fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
+    let Input { facts, settings, now, .. } = *input;
+    let (scope, trigger) = (&intended.scope, intended.trigger);
+    let mut findings = evaluate(&gate_input(input, name, scope, intended.strategy, trigger));
+    // The time-dependent gates are evaluated at the requested time, and all others now.
+    if let Some(at) = input.at {
+        let batch = BatchEvaluation { settings, scope, moment: Moment::Start, trigger, now };
+        clock::replace(&mut findings, &clock::findings_at(&batch, facts, &[name.to_owned()], at), 0);
+    }
+    finish(input, name, intended, findings, &active_maintenances(input, name), &FindingTimes::of(facts, settings))
+}
+
+fn gate_input<'a>(
+    input: &Input<'a>,
+    target: &'a str,
+    scope: &'a Scope,
+    strategy: Strategy,
+    trigger: Trigger,
+) -> GateInput<'a> {
+    let Input { facts, settings, now, .. } = *input;
+    GateInput { facts, settings, target, scope, strategy, moment: Moment::Start, trigger, run: None, now }
+}
+
+/// Builds the preview from the findings of the gates and the node's active Maintenances.
+fn finish(
+    input: &Input<'_>,
+    name: &str,
+    intended: Intended<'_>,
+    mut findings: Vec<Finding>,
+    active: &[&Maintenance],
+    since: &FindingTimes,
+) -> Preview {
     let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides } = intended;
-    let active = active_maintenances(input, name);
     let is_approved = active.iter().any(|record| record.approved);
-    let in_flight = active.into_iter().find(|record| record.in_flight()).map(InFlight::of);
-    let query = GateInput {
-        facts: input.facts,
-        settings: input.settings,
-        target: name,
-        scope: &scope,
-        strategy,
-        moment: Moment::Start,
-        trigger,
-        run: None,
-        now: input.now,
-    };
-    let mut findings = evaluate_gates(input, &query, acts.action);
+    let in_flight = active.iter().copied().find(|record| record.in_flight()).map(InFlight::of);
+    let query = gate_input(input, name, &scope, strategy, trigger);
+    excuse_kured(&mut findings, &query, acts.action);
+    since.fill(&mut findings);
+    for request in active {
+        fill_since_from_request(request, &mut findings);
+    }
     for finding in findings.iter_mut().filter(|one| one.blocks() && overrides.contains(&one.gate.as_str())) {
         finding.status = Status::Warn;
     }
@@ -223,9 +253,11 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
 
 /// The node's active Maintenances. The gates report unreadable ones as unknown.
 fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
-    let active =
-        |record: &&Maintenance| record.node_name == node && (record.in_flight() || record.phase == Phase::Pending);
-    input.facts.maintenances.good().filter(active).collect()
+    input.facts.maintenances.good().filter(|record| record.node_name == node && is_active(record)).collect()
+}
+
+fn is_active(record: &Maintenance) -> bool {
+    record.in_flight() || record.phase == Phase::Pending
 }
 
 fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
@@ -258,7 +290,7 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
             None => ActionChoice { action: None, reason: obstacles.join("; ") },
         };
     }
-    let target = facts.nodes.good().find(|one| one.metadata.name == node);
+    let target = facts.nodes.named(node);
     if let Some(trigger) = target.and_then(|node| triggers_of(node, settings, input.now).into_iter().next()) {
         let (action, reason) = match trigger_action(facts, settings) {
             Ok(action) => (Some(action), format!("chosen for the request by {}", trigger.name)),
@@ -279,12 +311,8 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
     }
 }
 
-/// Evaluates the time-dependent gates at the requested time, and all others now.
-fn evaluate_gates(input: &Input<'_>, query: &GateInput<'_>, action: Option<Action>) -> Vec<Finding> {
-    let mut findings = evaluate(query);
-    if let Some(at) = input.at {
-        clock::reevaluate_at(&mut findings, query, at);
-    }
+/// Replaces the finding of gate `kured` if another action would reboot the node.
+fn excuse_kured(findings: &mut [Finding], query: &GateInput<'_>, action: Option<Action>) {
     if action.is_some_and(|action| action != Action::Kured) {
         // Without a run, the gate assumes that kured performs the action.
         let run = RunContext { action, ..RunContext::default() };
@@ -297,11 +325,6 @@ fn evaluate_gates(input: &Input<'_>, query: &GateInput<'_>, action: Option<Actio
             *finding = result;
         }
     }
-    FindingTimes::of(input.facts, input.settings).fill(&mut findings);
-    for request in input.facts.maintenances.good().filter(|request| request.node_name == query.target) {
-        fill_since_from_request(request, &mut findings);
-    }
-    findings
 }
 
 fn drain_of(input: &Input<'_>, node: &str, action: Option<Action>) -> Drain {

@@ -1,7 +1,8 @@
-//! Runs `maint check` with its default gates on a large fake cluster, over HTTPS on loopback.
+//! Runs `maint check` and `maint plan` with the default gates on a large fake cluster, over HTTPS on loopback.
 //!
 //! The cluster has `MAINT_SCALE_NODES` nodes (default 100, and 12 in a dump). Measure on an idle machine with
 //! `MAINT_SCALE_NODES=5000 cargo test --release --test it scale -- --nocapture --test-threads 1`.
+//! `MAINT_TEST_BINARY=PATH` measures that binary, so that the tests themselves need no optimized build.
 
 #![expect(clippy::disallowed_methods, reason = "real time is what is measured")]
 
@@ -44,29 +45,37 @@ fn memory_of(process: u32) -> Option<Memory> {
     Some(Memory { peak: bytes("VmHWM:")?, code: bytes("RssFile:")? })
 }
 
-/// Runs `maint check`, passes its exit code and output to `verify`, and prints its figures.
+/// How long a subcommand took.
+struct Times {
+    total: Duration,
+    /// The part after the last response.
+    evaluating: Duration,
+}
+
+/// Runs a subcommand, passes its exit code and output to `verify`, and prints its figures.
 #[expect(clippy::print_stdout, reason = "figures")]
-async fn measure(name: &str, storage: bool, node: Option<String>, verify: impl Fn(i32, &str)) {
+async fn measure(name: &str, nodes: usize, storage: bool, command: &[&str], verify: impl Fn(i32, &str)) -> Times {
     let folder = tempfile::tempdir().expect("a folder");
-    let servers = Arc::new(Servers { cluster: Cluster::new(nodes()), storage, sent: Mutex::new((0, Instant::now())) });
+    let servers = Arc::new(Servers { cluster: Cluster::new(nodes), storage, sent: Mutex::new((0, Instant::now())) });
     let _serving = servers.start(folder.path()).await;
-    let arguments = ["check", "--kubeconfig", "kubeconfig", "--config", "maint.toml"];
-    let arguments: Vec<&str> = arguments.into_iter().chain(node.as_deref()).collect();
+    let arguments = [command, &["--kubeconfig", "kubeconfig", "--config", "maint.toml"]].concat();
     let started = Instant::now();
     let (output, Memory { peak, .. }) = run_measured(folder.path(), &arguments).await;
     let (bytes, last) = *servers.sent.lock().expect("not poisoned");
-    let (total, after) = (started.elapsed(), last.elapsed());
+    let (total, evaluating) = (started.elapsed(), last.elapsed());
     verify(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
-    let name = format!("check.{}{name}", nodes());
+    let name = format!("{}.{nodes}{name}", command[0]);
     println!("\nfigure {name}.seconds {:.2} s", total.as_secs_f64());
-    println!("figure {name}.after_answers.seconds {:.2} s", after.as_secs_f64());
+    println!("figure {name}.after_answers.seconds {:.2} s", evaluating.as_secs_f64());
     println!("figure {name}.peak_mb {} MB", peak / 1_000_000);
     println!("figure {name}.read_mb {} MB", bytes / 1_000_000);
+    Times { total, evaluating }
 }
 
 /// Runs maint in a directory, and also returns its memory.
 async fn run_measured(folder: &Path, arguments: &[&str]) -> (Output, Memory) {
-    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_maint"));
+    let binary = std::env::var_os("MAINT_TEST_BINARY").unwrap_or_else(|| env!("CARGO_BIN_EXE_maint").into());
+    let mut command = tokio::process::Command::new(binary);
     command.args(arguments).stderr(Stdio::piped());
     command.env_clear().env("LANG", "C.UTF-8").current_dir(folder).stdout(Stdio::piped()).kill_on_drop(true);
     let child = command.spawn().expect("the binary runs");
@@ -84,7 +93,7 @@ async fn run_measured(folder: &Path, arguments: &[&str]) -> (Output, Memory) {
 #[tokio::test]
 async fn one_node() {
     let (nodes, volumes) = (nodes(), nodes() * VOLUMES_PER_NODE);
-    measure("", true, Some(worker(7)), |code, text| {
+    measure("", nodes, true, &["check", &worker(7)], |code, text| {
         assert_eq!(code, 0, "{text}");
         for counted in [
             format!(" {} other nodes are Ready", nodes - 1),
@@ -102,7 +111,7 @@ async fn one_node() {
 
 #[tokio::test]
 async fn one_node_without_volumes() {
-    measure(".no_volumes", false, Some(worker(7)), |code, text| {
+    measure(".no_volumes", nodes(), false, &["check", &worker(7)], |code, text| {
         assert!(code == 0 && text.contains(&format!(" {} other nodes are Ready", nodes() - 1)), "{text}");
     })
     .await;
@@ -110,7 +119,7 @@ async fn one_node_without_volumes() {
 
 #[tokio::test]
 async fn every_node() {
-    measure(".all", true, None, |code, text| {
+    measure(".all", nodes(), true, &["check"], |code, text| {
         let summary = text.lines().next().unwrap_or_default();
         // The shipped dump has a last replica on worker1. The summary names five of the other nodes.
         assert!(code == 3 && summary.starts_with("BLOCKED worker1; "), "{text}");
@@ -120,4 +129,25 @@ async fn every_node() {
         assert!(unknown.all(|line| line.contains("hanging or slow")), "{text}");
     })
     .await;
+}
+
+/// Plans for all nodes of the cluster, and of one a tenth of its size.
+#[tokio::test]
+#[expect(clippy::print_stdout, reason = "figures")]
+async fn plan_for_all_nodes() {
+    let plan = |nodes: usize| {
+        measure(".all", nodes, true, &["plan", "-o", "json"], move |code, text| {
+            let report: serde_json::Value = serde_json::from_str(text).expect("JSON");
+            let entries = report["nodes"].as_array().expect("nodes");
+            let blocked: Vec<_> =
+                entries.iter().filter(|entry| entry["verdict"] == "blocked").map(|entry| &entry["node"]).collect();
+            assert!(code == 3 && entries.len() == nodes && blocked == ["worker1"], "{text}");
+            assert_eq!(entries.iter().filter(|entry| entry["drain"]["pods"] == 9).count(), nodes - 3, "{text}");
+        })
+    };
+    let (few, many) = ((nodes_or(40) / 10).max(6), nodes_or(40));
+    let (small, large) = (plan(few).await, plan(many).await);
+    let name = format!("plan.{few}_to_{many}");
+    println!("figure {name}.ratio {:.1} times", large.total.div_duration_f64(small.total));
+    println!("figure {name}.after_answers.ratio {:.1} times", large.evaluating.div_duration_f64(small.evaluating));
 }

@@ -7,12 +7,12 @@ use maint_core::api::Trigger;
 use maint_core::config::Scope;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
-use maint_core::preview::{self, Input as Question};
+use maint_core::preview::{self, Options};
 
 use super::check::{targets, unread_sources};
 use crate::cli::cluster::Session;
 use crate::cli::input::{Gathered, Input, machine_clock, quoted};
-use crate::cli::output::{self, PlanHeader, PlanOrderReport, PlanReport};
+use crate::cli::output::{self, PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport};
 use crate::cli::{Common, Exit, Failure, Output, terminal, time};
 
 /// Shown below `maint plan --help`.
@@ -56,8 +56,7 @@ impl Plan {
         }
         let gathered = self.input.gather(common, &settings, preview::sources(&settings), self.node.as_deref()).await?;
         let leader = if self.input.is_live() { leader(common, &gathered.facts).await } else { None };
-        let input = Question {
-            facts: &gathered.facts,
+        let options = Options {
             settings: &settings,
             leader: leader.as_deref(),
             scope: self.scope.as_deref(),
@@ -66,8 +65,8 @@ impl Plan {
             at: self.at,
         };
         match &self.node {
-            Some(node) => self.plan_node(common, &gathered, &input, node),
-            None => self.plan_order(common, &gathered, &input),
+            Some(node) => self.plan_node(common, &gathered, &options.with(&gathered.facts), node),
+            None => self.plan_order(common, gathered, options),
         }
     }
 
@@ -75,7 +74,7 @@ impl Plan {
         &self,
         common: &Common,
         gathered: &Gathered,
-        input: &Question<'_>,
+        input: &preview::Input<'_>,
         node: &str,
     ) -> anyhow::Result<Exit> {
         targets(input.facts, Some(node))?;
@@ -97,16 +96,13 @@ impl Plan {
         Ok(report.verdict.into())
     }
 
-    fn plan_order(&self, common: &Common, gathered: &Gathered, input: &Question<'_>) -> anyhow::Result<Exit> {
-        let all = targets(input.facts, None)?;
-        let candidates = preview::candidates(input, &all);
-        let mut previews = Vec::with_capacity(candidates.nodes.len());
-        for candidate in &candidates.nodes {
-            let preview = preview::node(input, &candidate.node);
-            previews.push(preview.map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?);
-        }
-        let leader = input.leader.map(str::to_owned);
-        let limit = input.settings.max_nodes_per_window;
+    fn plan_order(&self, common: &Common, mut gathered: Gathered, options: Options<'_>) -> anyhow::Result<Exit> {
+        let candidates = preview::candidates(&options.with(&gathered.facts), &targets(&gathered.facts, None)?);
+        let names: Vec<String> = candidates.nodes.iter().map(|candidate| candidate.node.clone()).collect();
+        let entries = preview::nodes(&mut gathered.facts, options, &names, PlanOrderEntry::of)
+            .map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
+        let leader = options.leader.map(str::to_owned);
+        let limit = options.settings.max_nodes_per_window;
         let mut arguments = String::new();
         if let Some(scope) = &self.scope {
             let _ = write!(arguments, " --scope {}", quoted(scope));
@@ -119,7 +115,7 @@ impl Plan {
         }
         arguments.push_str(&self.input.arguments());
         arguments.push_str(&common.arguments());
-        let report = PlanOrderReport::new(self.head(gathered), candidates, previews, leader, limit, arguments);
+        let report = PlanOrderReport::new(self.head(&gathered), candidates, entries, leader, limit, arguments);
         match common.output {
             Output::Text => terminal::stdout(&output::order(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,

@@ -235,18 +235,22 @@ pub struct DrainSummary {
 }
 
 impl PlanOrderReport {
-    /// Builds the report from the candidates and their previews, which must be in the same order.
+    /// Builds the report from the candidates and their entries, which must be in the same order.
     pub fn new(
         head: PlanHeader,
         candidates: Candidates,
-        previews: Vec<Preview>,
+        entries: Vec<PlanOrderEntry>,
         leader: Option<String>,
         max_nodes_per_window: u32,
         arguments: String,
     ) -> Self {
         let Candidates { nodes, requested, unknown, in_flight } = candidates;
-        let nodes: Vec<PlanOrderEntry> =
-            nodes.into_iter().zip(previews).map(|(candidate, preview)| entry(candidate, preview)).collect();
+        let with_request = |(candidate, entry): (Candidate, PlanOrderEntry)| PlanOrderEntry {
+            wish: candidate.request,
+            since: candidate.since,
+            ..entry
+        };
+        let nodes: Vec<PlanOrderEntry> = nodes.into_iter().zip(entries).map(with_request).collect();
         // The verdict is at best unknown if there are no nodes or the reboot requests could not be determined.
         let known = if unknown.is_some() || nodes.is_empty() { Verdict::Unknown } else { Verdict::Clear };
         Self {
@@ -264,30 +268,33 @@ impl PlanOrderReport {
     }
 }
 
-fn entry(candidate: Candidate, preview: Preview) -> PlanOrderEntry {
-    let (status, message) = headline(&preview);
-    let drain = preview.drain.as_ref().map(|drain| match drain {
-        Drain::Planned(plan) => DrainSummary {
-            pods: plan.planned(),
-            waves: plan.waves.len(),
-            never: plan.never.len(),
-            estimate_seconds: plan.estimate_seconds,
-            message: plan.verdict_line(),
-        },
-        Drain::Unknown { unknown } => {
-            DrainSummary { pods: 0, waves: 0, never: 0, estimate_seconds: None, message: unknown.clone() }
+impl PlanOrderEntry {
+    /// Summarizes a preview. [`PlanOrderReport::new`] adds the request.
+    pub fn of(preview: Preview) -> Self {
+        let (status, message) = headline(&preview);
+        let drain = preview.drain.as_ref().map(|drain| match drain {
+            Drain::Planned(plan) => DrainSummary {
+                pods: plan.planned(),
+                waves: plan.waves.len(),
+                never: plan.never.len(),
+                estimate_seconds: plan.estimate_seconds,
+                message: plan.verdict_line(),
+            },
+            Drain::Unknown { unknown } => {
+                DrainSummary { pods: 0, waves: 0, never: 0, estimate_seconds: None, message: unknown.clone() }
+            }
+        });
+        Self {
+            node: preview.node,
+            verdict: preview.verdict,
+            message,
+            wish: None,
+            since: None,
+            scope: preview.scope.name,
+            strategy: preview.strategy,
+            drain,
+            status,
         }
-    });
-    PlanOrderEntry {
-        node: candidate.node,
-        verdict: preview.verdict,
-        message,
-        wish: candidate.request,
-        since: candidate.since,
-        scope: preview.scope.name,
-        strategy: preview.strategy,
-        drain,
-        status,
     }
 }
 

@@ -43,9 +43,13 @@ pub(super) fn is_dns(pod: &Pod, treatment: &Treatment, settings: &Settings) -> b
         && pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
 }
 
-/// The namespaces whose pods the guard needs. They can repeat.
-pub fn guarded_namespaces<'a>(facts: &'a Facts, settings: &'a Settings) -> impl Iterator<Item = &'a String> {
-    let guarded = facts.target_pods.good().filter(|pod| {
+/// The namespaces that the guard needs for these pods. They can repeat.
+pub fn guarded_namespaces<'a>(
+    pods: impl Iterator<Item = &'a Pod>,
+    facts: &'a Facts,
+    settings: &'a Settings,
+) -> impl Iterator<Item = &'a String> {
+    let guarded = pods.filter(|pod| {
         let budgets = facts.pod_disruption_budgets.good().filter(|budget| budget.covers(&pod.metadata));
         is_candidate(pod, &Treatment::of(pod, &settings.drain), budgets, settings)
     });
@@ -155,7 +159,7 @@ pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Time
     if !is_replaceable(view, entry) || here().count() > 1 {
         return None;
     }
-    // Without a target, `target_pods` has the pods of all nodes.
+    // A reader may list the pods of all nodes as `target_pods`.
     let others = elsewhere(view, pod, view.facts.other_pods.good().chain(view.facts.target_pods.good()));
     let is_replica = |other: &&Pod| other.controller == pod.controller && other.node_name.is_some();
     others.iter().copied().find(is_replica).filter(|_| others.iter().all(|other| is_failing(other, now)))

@@ -277,7 +277,7 @@ impl<'a> DrainView<'a> {
         }
         entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         let silent = |node: &Node| node.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
-        let kubelet_unresponsive = facts.nodes.good().find(|node| node.metadata.name == input.node).is_some_and(silent);
+        let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(silent);
         let workloads = Workloads::of(facts, now);
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
             // Unscheduled pods only improve messages. They affect no decision.

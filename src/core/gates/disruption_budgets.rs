@@ -30,6 +30,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use super::support::drain;
+use super::support::follow_up::may_have_failing_replica;
 use super::support::listing::{read_built_in, report_missing_field};
 use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
@@ -133,7 +134,8 @@ fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a P
 }
 
 fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
-    for entry in view.to_evict() {
+    let may_fail = may_have_failing_replica(input.facts, input.settings);
+    for entry in view.to_evict().filter(|entry| may_fail(entry.pod)) {
         let Some(other) = failing_sibling(view, entry, input.now) else { continue };
         let (name, cause) = (entry.pod.metadata.full_name(), other.not_ready_reason());
         let message = format!("{name} is the last Ready replica, and pod {} is failing ({cause})", other.metadata.name);

@@ -8,9 +8,12 @@
 //! marker is not enough (kured#63, k8s-driver-manager#212). Only the boot ID shows a reboot, because a node can stay
 //! Ready during a short one.
 
+use std::collections::BTreeSet;
+
+use super::support::batch::nodes_that;
 use super::support::nodes;
 use super::support::reading::{departure, document, node_exists, required};
-use super::{Draft, GateInput, GateSpec, Options, RunContext};
+use super::{Batch, Draft, GateInput, GateSpec, Options, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{Lease, Node};
@@ -31,8 +34,15 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "the target node is Ready, has no other cordon, and is still cordoned for this run at hand-over",
     check,
-    options: Options::DEFAULT,
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
+
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    nodes_that(input, |node| {
+        let is_owned = node.metadata.annotations.contains_key(ANNOTATION_OWNER);
+        is_owned || node.is_cordoned() || departure(node).is_some() || nodes::not_ready(node).is_some()
+    })
+}
 
 /// Maximum number of node names to list when the target does not exist.
 const SHOWN_NODES: usize = 10;

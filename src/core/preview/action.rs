@@ -75,7 +75,7 @@ impl Reboot<'_> {
     }
 
     fn is_annotated(&self) -> bool {
-        let node = self.facts.nodes.good().find(|node| node.metadata.name == self.node);
+        let node = self.facts.nodes.named(self.node);
         node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS))
     }
 

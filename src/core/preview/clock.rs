@@ -4,22 +4,34 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::api::{Finding, GateId};
 use crate::facts::{Facts, Item, Lease, Listed, Observation};
-use crate::gates::{GateInput, spec_of};
+use crate::gates::BatchEvaluation;
 
 /// The gates that can be evaluated at another time: windows, the halt and holds. All others depend on cluster state,
 /// which cannot be predicted.
 pub const TIME_DEPENDENT_GATES: &[GateId] = &[GateId::Control, GateId::Window];
 
-/// Evaluates these gates at time `at` and replaces their findings.
-pub(super) fn reevaluate_at(findings: &mut [Finding], input: &GateInput<'_>, at: Timestamp) {
-    let by = at.duration_since(input.now);
-    let facts = shift_facts(input.facts, by);
-    let then = GateInput { facts: &facts, now: at, ..*input };
-    for mut finding in TIME_DEPENDENT_GATES.iter().filter_map(|gate| spec_of(*gate)?.evaluate(&then)) {
+/// Evaluates these gates at time `at`. Returns the findings of each gate, in the order of the targets.
+pub(super) fn findings_at(
+    batch: &BatchEvaluation<'_>,
+    facts: &Facts,
+    targets: &[String],
+    at: Timestamp,
+) -> Vec<Vec<Finding>> {
+    let by = at.duration_since(batch.now);
+    let (facts, then) = (shift_facts(facts, by), BatchEvaluation { now: at, ..*batch });
+    let mut all: Vec<_> = TIME_DEPENDENT_GATES.iter().map(|gate| then.findings_of(*gate, &facts, targets)).collect();
+    for finding in all.iter_mut().flatten() {
         // The finding is still based on current observations.
         finding.observed_at = finding.observed_at.and_then(|observed| observed.checked_sub(by).ok());
+    }
+    all
+}
+
+/// Replaces a target's findings with those of [`findings_at`].
+pub(super) fn replace(findings: &mut [Finding], later: &[Vec<Finding>], target: usize) {
+    for finding in later.iter().filter_map(|of_gate| of_gate.get(target)) {
         if let Some(old) = findings.iter_mut().find(|old| old.gate == finding.gate) {
-            *old = finding;
+            *old = finding.clone();
         }
     }
 }

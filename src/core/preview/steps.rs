@@ -86,7 +86,7 @@ pub(super) fn steps(
 
 /// Whether the node is already unschedulable, regardless of who cordoned it.
 fn is_cordoned(input: &GateInput<'_>) -> bool {
-    input.facts.nodes.good().any(|node| node.metadata.name == input.target && node.unschedulable)
+    input.facts.nodes.named(input.target).is_some_and(|node| node.unschedulable)
 }
 
 fn cordon(input: &GateInput<'_>, action: Option<Action>) -> String {

@@ -401,3 +401,32 @@ fn unreadable_maintenances_make_the_order_unknown() {
     case.facts.maintenances = Observation::Absent { at: now() };
     assert_eq!(candidates(&input(&case, &settings), &all).unknown, None, "without the CRD there are no Maintenances");
 }
+
+#[test]
+fn all_nodes_get_the_previews_that_they_would_get_alone() {
+    let settings = settings(NIGHT);
+    let mut world = world(|world| {
+        for name in ["w1", "w2", "w3", "w4"] {
+            let mut worker = crate::gates::testing::node(name);
+            worker["metadata"]["labels"] = json!({});
+            worker["status"]["conditions"].as_array_mut().expect("a list").pop();
+            world.of(SourceId::Nodes).push(worker);
+        }
+        world.of(SourceId::PodDisruptionBudgets).push(budget(1, 1, 1));
+        let mut restart = record("w1", "unattended", "Pending", "00:58:00");
+        restart["spec"]["scope"] = json!("service-restart");
+        let runs =
+            [record("worker3", "manual", "Pending", "00:59:00"), record("worker1", "manual", "Draining", "00:50:00")];
+        world.of(SourceId::Maintenances).extend(runs.into_iter().chain([restart]));
+    });
+    let names = ["w4", "worker3", "w1", "worker2", "w2", "worker1", "w3"].map(str::to_owned);
+    for at in [None, "2026-11-30T12:00:00Z".parse().ok()] {
+        let mut facts = world.case().facts;
+        let options = Options { settings: &settings, leader: None, scope: None, manual: false, now: now(), at };
+        let together = nodes(&mut facts, options, &names, |preview| preview).expect("configured scopes");
+        assert_eq!(together.len(), names.len());
+        for (name, together) in names.iter().zip(together) {
+            assert_eq!(Ok(together), node(&options.with(&facts), name), "{name} at {at:?}");
+        }
+    }
+}

@@ -10,11 +10,13 @@ use crate::tidy::{files, read_text};
 
 /// Volumes per node. Each has three replicas, an engine and two attachments.
 pub const VOLUMES_PER_NODE: usize = 4;
-/// Pods per worker, not counting kured's.
+/// Pods per worker, not counting kured's. Each ReplicaSet has as many, on consecutive workers.
 const PODS_PER_NODE: usize = 9;
 /// The volume and the instance manager that are copied.
 const VOLUME: &str = "pvc-1c7f6f0e-4a35-4a0f-b8de-3a1d5b1f0a01";
 const MANAGER: &str = "instance-manager-000000000000000034aa1081c5b63c28";
+/// The start of the UID of the copied pod's ReplicaSet.
+const OWNER_UID: &str = "77e1b3f0-";
 /// The disks of the three servers. Every worker copies the first.
 const DISKS: [&str; 3] = [
     "c5b63c28-0000-4000-8000-1081c5b63c28",
@@ -79,7 +81,18 @@ impl Cluster {
                 let marks = [("worker1", "§n"), ("manager-00000", "manager-§iw"), ("4vqzn", "§i")];
                 cluster.add(into_worker_object(object), &marks, cluster.workers);
             } else if name.starts_with("metrics-server") && object["kind"] == "Pod" {
-                let marks = [("worker3", "§n"), ("wzlqr", "§i"), ("metrics-server", "web"), ("kube-system", "shop")];
+                let owner = &object["metadata"]["ownerReferences"][0];
+                let set = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet",
+                    "metadata": {"name": owner["name"], "namespace": "shop", "uid": owner["uid"], "labels": object["metadata"]["labels"]},
+                    "spec": {"replicas": PODS_PER_NODE}, "status": {"readyReplicas": PODS_PER_NODE}});
+                cluster.add(set, &[("metrics-server", "web-§i"), (OWNER_UID, "§i000-")], cluster.workers);
+                let marks = [
+                    ("worker3", "§n"),
+                    ("wzlqr", "§i"),
+                    ("metrics-server", "web-§w"),
+                    (OWNER_UID, "§w000-"),
+                    ("kube-system", "shop"),
+                ];
                 cluster.add(object, &marks, cluster.workers * PODS_PER_NODE);
             }
         }
@@ -134,14 +147,15 @@ impl Cluster {
         }
     }
 
-    /// Placeholders: `t` is the current time, `i` the copy's number, `n` to `p` its node and the next two, and a digit
-    /// one of that node's volumes.
+    /// Placeholders: `t` is the current time, `i` the copy's number, `w` its ReplicaSet's, `n` to `p` its node and the
+    /// next two, and a digit one of that node's volumes.
     fn write(&self, text: &mut String, series: &Series, number: usize, now: &str) {
         text.push_str(&series.pieces[0]);
         for piece in &series.pieces[1..] {
             text.push_str(&match piece.as_bytes()[0] {
                 b't' => now.to_owned(),
                 b'i' => format!("{number:05}"),
+                b'w' => format!("{:05}", number / PODS_PER_NODE),
                 letter @ b'n'..=b'p' => worker((number + usize::from(letter - b'n')) % self.workers),
                 digit => format!("pvc-{:08x}{}", number + usize::from(digit - b'0') * self.workers, &VOLUME[12..]),
             });

@@ -342,3 +342,20 @@ fn lists_the_other_replicas_of_a_pod_without_a_budget() {
     let found = crate::gates::support::follow_up::selections(OtherPods, &case.facts, &case.settings);
     assert_eq!(found, [("shop".to_owned(), String::new())]);
 }
+
+#[test]
+fn a_large_cluster_lists_other_replicas_only_if_one_is_not_ready() {
+    for (max_nodes, ready, is_listed) in [(0, 2, false), (0, 1, true), (50, 2, true)] {
+        let mut world = world();
+        world.of(PodDisruptionBudgets).clear();
+        // The pods of several nodes, as in a check without a target.
+        world.of(TargetPods)[0]["spec"]["nodeName"] = json!("worker3");
+        *world.of(crate::api::SourceId::ReplicaSets) =
+            vec![json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
+            "spec": {"replicas": 2}, "status": {"readyReplicas": ready}})];
+        let mut case = world.case();
+        case.settings.workloads.capacity_max_nodes = max_nodes;
+        let found = crate::gates::support::follow_up::selections(OtherPods, &case.facts, &case.settings);
+        assert_eq!(!found.is_empty(), is_listed, "{max_nodes} nodes, {ready} Ready");
+    }
+}

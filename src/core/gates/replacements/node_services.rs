@@ -119,7 +119,7 @@ fn served_volumes<'a>(
 ) -> Vec<&'a PersistentVolume> {
     if storage::is_engine_image(set) {
         let users = input.facts.longhorn_volumes.good().filter(|volume| storage::runs_engine_image(volume, set));
-        let names: BTreeSet<&String> = users.map(|volume| &volume.persistent_volume).collect();
+        let names: BTreeSet<&String> = users.map(|volume| &*volume.persistent_volume).collect();
         return volumes.iter().copied().filter(|volume| names.contains(&volume.name)).collect();
     }
     let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.good().filter(|one| is_csi_plugin(one)).collect();

@@ -3,8 +3,9 @@
 //!
 //! At `start`, the Longhorn gates check everything once, and cluster-wide gates share one finding among ordinary nodes
 //! (see `uniform`). All other gates, and all gates at other moments, are evaluated per node on that node's part of the
-//! large lists.
+//! large lists (see `focus`).
 
+mod focus;
 mod index;
 #[cfg(test)]
 mod tests;
@@ -14,18 +15,19 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use crate::api::{Finding, GateId, Moment, Policy, Trigger};
+use crate::api::{Finding, GateId, Moment, Policy, SourceId, Trigger};
 use crate::config::{Scope, Settings};
-use crate::facts::{Facts, Item, Listed, Observation};
-use crate::gates::{Batch, GATES, GateInput, evaluate};
+use crate::facts::Facts;
+use crate::gates::{Batch, GATES, GateInput, GateSpec, evaluate};
+use focus::Focus;
 
 pub(crate) use index::{AffectedIndex, Affects};
 pub(crate) use uniform::{is_name_boundary, nodes_that, replace_node_name};
 
 /// An invalid node name. A problem that is found for this target applies to every node.
 const NO_TARGET: &str = "(nobody)";
-/// The label that the budget of a Longhorn instance manager uses to select its pod.
-const LONGHORN_NODE: &str = "longhorn.io/node";
+/// The gates that read workloads, budgets and volumes only for the pods of their target.
+const DRAIN_GATES: [GateId; 2] = [GateId::DisruptionBudgets, GateId::Workloads];
 
 /// An evaluation of the gates outside a run.
 #[derive(Debug, Clone, Copy)]
@@ -46,20 +48,55 @@ impl<'a> BatchEvaluation<'a> {
     /// Returns the result of [`evaluate`] for each target, in order. `facts` is modified temporarily and restored
     /// before returning.
     pub fn findings(&self, facts: &mut Facts, targets: &[String]) -> Vec<Vec<Finding>> {
+        self.map(facts, targets, |_, _, findings| findings)
+    }
+
+    /// Like [`Self::findings`], but passes each target's position and findings to `convert`. The facts that `convert`
+    /// gets are complete only for the target, its pods and their drain.
+    pub(crate) fn map<T>(
+        &self,
+        facts: &mut Facts,
+        targets: &[String],
+        mut convert: impl FnMut(&Facts, usize, Vec<Finding>) -> T,
+    ) -> Vec<T> {
         if let [only] = targets {
-            return vec![evaluate(&self.input(facts, only))];
+            return vec![convert(facts, 0, evaluate(&self.input(facts, only)))];
         }
         let mut results = vec![Vec::new(); targets.len()];
-        let mut rest = self.settings.clone();
-        if self.moment == Moment::Start {
-            let evaluated = self.evaluate_together(facts, targets, &mut results);
-            rest.gates.extend(evaluated.into_iter().map(|gate| (gate, Policy::Off)));
+        let mut settings = self.settings.clone();
+        for gate in self.enabled_gates().filter(|_| self.moment == Moment::Start) {
+            let Some(findings) = self.evaluate_together(gate, facts, targets) else { continue };
+            results.iter_mut().zip(findings).for_each(|(result, finding)| result.push(finding));
+            settings.gates.insert(gate.id, Policy::Off);
         }
-        BatchEvaluation { settings: &rest, ..*self }.evaluate_per_node(facts, targets, &mut results);
-        for findings in &mut results {
+        let rest = BatchEvaluation { settings: &settings, ..*self };
+        let is_for_drain = |source: SourceId| {
+            let mut readers = rest.enabled_gates().filter(|gate| gate.reads.contains(&source));
+            self.moment == Moment::Start && readers.all(|gate| DRAIN_GATES.contains(&gate.id))
+        };
+        let focus = Focus::take(facts, is_for_drain);
+        let mut converted = Vec::with_capacity(targets.len());
+        for (position, (mut findings, target)) in results.into_iter().zip(targets).enumerate() {
+            focus.show(facts, target);
+            findings.extend(evaluate(&rest.input(facts, target)));
             findings.sort_by_key(|finding| GATES.iter().take_while(|gate| gate.id != finding.gate).count());
+            findings.shrink_to_fit();
+            converted.push(convert(facts, position, findings));
         }
-        results
+        focus.restore(facts);
+        converted
+    }
+
+    /// Returns one gate's finding for each target at moment `start`, or nothing if the gate is off.
+    pub(crate) fn findings_of(&self, gate: GateId, facts: &Facts, targets: &[String]) -> Vec<Finding> {
+        let Some(gate) = self.enabled_gates().find(|one| one.id == gate) else { return Vec::new() };
+        let per_node = || targets.iter().filter_map(|target| gate.evaluate(&self.input(facts, target))).collect();
+        self.evaluate_together(gate, facts, targets).unwrap_or_else(per_node)
+    }
+
+    fn enabled_gates(&self) -> impl Iterator<Item = &'static GateSpec> {
+        let Self { settings, moment, .. } = *self;
+        GATES.iter().filter(move |gate| gate.applies_at(moment, settings) && gate.policy(settings) != Policy::Off)
     }
 
     const fn input(&self, facts: &'a Facts, target: &'a str) -> GateInput<'a> {
@@ -67,73 +104,17 @@ impl<'a> BatchEvaluation<'a> {
         GateInput { facts, settings, target, scope, strategy: scope.strategy, moment, trigger, run: None, now }
     }
 
-    /// Evaluates the gates that support all nodes at once, and returns their IDs.
-    fn evaluate_together(&self, facts: &Facts, targets: &[String], results: &mut [Vec<Finding>]) -> Vec<GateId> {
+    /// Evaluates a gate for all targets at once, if it supports that.
+    fn evaluate_together(&self, gate: &GateSpec, facts: &Facts, targets: &[String]) -> Option<Vec<Finding>> {
         let no_target = self.input(facts, NO_TARGET);
         let inputs: Vec<GateInput<'_>> = targets.iter().map(|target| self.input(facts, target)).collect();
-        let mut evaluated = Vec::new();
-        for gate in GATES {
-            if !gate.applies_at(self.moment, self.settings) || gate.policy(self.settings) == Policy::Off {
-                continue;
-            }
-            let findings = match gate.options.batch {
-                Batch::PerNode => None,
-                Batch::Uniform => uniform::check_each(gate, &no_target, &inputs, &BTreeSet::new()),
-                Batch::UniformExcept(outliers) => uniform::check_each(gate, &no_target, &inputs, &outliers(&no_target)),
-                Batch::Custom(check_each) => check_each(&no_target, &inputs),
-            };
-            let Some(findings) = findings else { continue };
-            for (result, finding) in results.iter_mut().zip(findings) {
-                result.push(crate::gates::with_relayed_age(&no_target, gate.apply_policy(self.settings, finding)));
-            }
-            evaluated.push(gate.id);
-        }
-        evaluated
+        let findings = match gate.options.batch {
+            Batch::PerNode => None,
+            Batch::Uniform => uniform::check_each(gate, &no_target, &inputs, &BTreeSet::new()),
+            Batch::UniformExcept(outliers) => uniform::check_each(gate, &no_target, &inputs, &outliers(&no_target)),
+            Batch::Custom(check_each) => check_each(&no_target, &inputs),
+        }?;
+        let finish = |finding| crate::gates::with_relayed_age(&no_target, gate.apply_policy(self.settings, finding));
+        Some(findings.into_iter().map(finish).collect())
     }
-
-    /// Evaluates each node with the pods and budgets of other nodes hidden.
-    fn evaluate_per_node(&self, facts: &mut Facts, targets: &[String], results: &mut [Vec<Finding>]) {
-        let all_pods = swap(&mut facts.target_pods, Vec::new());
-        let all_kureds = swap(&mut facts.kured_pods, Vec::new());
-        let all_budgets = swap(&mut facts.pod_disruption_budgets, Vec::new());
-        let pods = by_node(&all_pods, |pod| pod.node_name.as_deref());
-        // Keep one pod of each template visible, so that a rollout is still detected.
-        let mut templates = BTreeSet::new();
-        let kureds = by_node(&all_kureds, |pod| {
-            let first = templates.insert((&pod.metadata.namespace, &pod.daemon_set, &pod.revision, pod.is_finished()));
-            pod.node_name.as_deref().filter(|_| !first)
-        });
-        let budgets = by_node(&all_budgets, |budget| {
-            let selector = budget.selector.as_ref()?;
-            selector.match_labels.get(LONGHORN_NODE).map(String::as_str)
-        });
-        for (result, target) in results.iter_mut().zip(targets) {
-            swap(&mut facts.target_pods, pods.of(target).into_iter().cloned().collect());
-            swap(&mut facts.kured_pods, kureds.of(target).into_iter().cloned().collect());
-            swap(&mut facts.pod_disruption_budgets, budgets.of(target).into_iter().cloned().collect());
-            result.extend(evaluate(&self.input(facts, target)));
-        }
-        swap(&mut facts.target_pods, all_pods);
-        swap(&mut facts.kured_pods, all_kureds);
-        swap(&mut facts.pod_disruption_budgets, all_budgets);
-    }
-}
-
-/// Replaces the items of a known list and returns the previous items.
-fn swap<T>(listed: &mut Listed<T>, items: Vec<Item<T>>) -> Vec<Item<T>> {
-    match listed {
-        Observation::Known { value, .. } => std::mem::replace(value, items),
-        _ => Vec::new(),
-    }
-}
-
-/// Indexes items by node. An item that is malformed or has no node applies to all nodes.
-fn by_node<'a, T>(
-    items: &'a [Item<T>],
-    mut node_of: impl FnMut(&'a T) -> Option<&'a str>,
-) -> AffectedIndex<'a, &'a Item<T>> {
-    AffectedIndex::new(items, |item| match item {
-        Item::Good(good) => node_of(good).map_or(Affects::All, |node| Affects::Nodes(vec![node])),
-        Item::Malformed(_) => Affects::All,
-    })
 }

@@ -60,7 +60,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::CnpgOperators if facts.cnpg_clusters.good().next().is_some() => {
             BTreeSet::from([(String::new(), "app.kubernetes.io/name=cloudnative-pg".to_owned())])
         }
-        SourceId::ReplicaPods => crate::drain::guarded_namespaces(facts, settings)
+        SourceId::ReplicaPods => crate::drain::guarded_namespaces(pods(), facts, settings)
             .map(|namespace| (namespace.clone(), String::new()))
             .collect(),
         SourceId::DatabasePods => {
@@ -89,12 +89,9 @@ fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)
         let matching = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
         found.extend(matching.map(|pod| (pod.metadata.namespace.clone(), labels.to_string())));
     }
-    // Without a target, the pods of all nodes are listed already.
-    let node = pods().next().map(|pod| &pod.node_name);
-    if pods().all(|pod| Some(&pod.node_name) == node) {
-        let guarded = crate::drain::guarded_namespaces(facts, settings);
-        found.extend(guarded.map(|namespace| (namespace.clone(), String::new())));
-    }
+    let may_fail = may_have_failing_replica(facts, settings);
+    let guarded = crate::drain::guarded_namespaces(pods().filter(|pod| may_fail(pod)), facts, settings);
+    found.extend(guarded.map(|namespace| (namespace.clone(), String::new())));
     let longhorn = &settings.longhorn.namespace;
     if pods().any(|pod| !pod.placement.claims.is_empty())
         && facts.daemon_sets.good().any(|set| set.metadata.namespace == *longhorn)
@@ -102,6 +99,15 @@ fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)
         found.insert((longhorn.clone(), format!("app={ATTACHER}")));
     }
     found
+}
+
+/// Returns a test of whether another pod of a pod's ReplicaSet may have been failing for minutes. A large cluster relies
+/// on the status of a ReplicaSet whose pods are all Ready, and does not list them. The drain always counts the pods.
+pub(crate) fn may_have_failing_replica<'a>(facts: &'a Facts, settings: &Settings) -> impl Fn(&Pod) -> bool + use<'a> {
+    let is_large = !is_small_cluster(facts, settings);
+    let ready = facts.replica_sets.good().filter(|set| is_large && set.is_ready() && !set.metadata.uid.is_empty());
+    let ready: BTreeSet<&str> = ready.map(|set| set.metadata.uid.as_str()).collect();
+    move |pod: &Pod| pod.controller.as_ref().is_none_or(|owner| !ready.contains(owner.uid.as_str()))
 }
 
 fn pods_of(set: &DaemonSet) -> (String, String) {

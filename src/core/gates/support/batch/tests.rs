@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::super::drain::testing::{budget, daemon, daemon_set, pod};
 use super::*;
 use crate::api::SourceId::{self, *};
+use crate::facts::Observation;
 use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
 use crate::gates::testing::*;
 use crate::matrix::{Cell, CellVerdict};
@@ -109,6 +110,15 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
     }),
     ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
+    ("a degraded StatefulSet", |w| {
+        w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
+        w.of(StatefulSets).push(json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"}, "spec": {"replicas": 3}, "status": {"readyReplicas": 2}}));
+    }),
+    ("a strict-local volume", |w| {
+        w1(w, TargetPods)["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+        w.named(LonghornVolumes, "v")["spec"]["dataLocality"] = json!("strict-local");
+        w.named(LonghornVolumes, "v")["status"]["kubernetesStatus"] = json!({"namespace": "shop", "pvcName": "data"});
+    }),
     ("a database", |w| {
         w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
         w.of(CnpgPods).push(on("w1", pod("db-1")));
@@ -152,11 +162,10 @@ fn cluster_wide_gates_are_evaluated_together() {
     let case = case(&mut world(), CellVerdict::Green);
     let Case { facts, settings, scope, moment, trigger, now, .. } = &case;
     let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
-    let together = batch.evaluate_together(facts, &targets(), &mut []);
-    for gate in GATES.iter().filter(|gate| gate.id != GateId::Target) {
+    for gate in GATES {
         let walks =
             [Leases, LonghornVolumes, NetworkAgentPods, Matrix].iter().any(|source| gate.reads.contains(source));
-        assert!(!walks || together.contains(&gate.id), "{}", gate.id);
+        assert!(!walks || batch.evaluate_together(gate, facts, &targets()).is_some(), "{}", gate.id);
     }
 }
 

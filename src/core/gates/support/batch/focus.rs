@@ -1,0 +1,147 @@
+//! Narrows the large lists of the facts to what concerns one node, so that evaluating a node does not depend on the
+//! size of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::api::SourceId;
+use crate::facts::longhorn::Volume;
+use crate::facts::{Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget};
+
+/// The label that the budget of a Longhorn instance manager uses to select its pod.
+const LONGHORN_NODE: &str = "longhorn.io/node";
+
+/// The complete lists, while the facts hold only parts of them.
+pub(super) struct Focus(Vec<Box<dyn Narrow>>);
+
+impl Focus {
+    /// Takes the lists out of the facts. `is_for_drain` says whether only the drain of the node's pods reads a source.
+    pub(super) fn take(facts: &mut Facts, is_for_drain: impl Fn(SourceId) -> bool) -> Self {
+        let mut focus = Self(Vec::new());
+        // The pods come first, because they select from the other lists.
+        focus.add(facts, |facts| &mut facts.target_pods, |pod| pod.node_name.iter().cloned().collect(), |_| Vec::new());
+        // One pod of each template stays visible, so that a rollout is still detected.
+        let mut templates = BTreeSet::new();
+        focus.add(
+            facts,
+            |facts| &mut facts.kured_pods,
+            |pod| {
+                let template = (pod.metadata.namespace.clone(), pod.daemon_set.clone(), pod.revision.clone());
+                let is_first = templates.insert((template, pod.is_finished()));
+                pod.node_name.iter().filter(|_| !is_first).cloned().collect()
+            },
+            |_| Vec::new(),
+        );
+        let by_namespace = is_for_drain(SourceId::PodDisruptionBudgets);
+        let budget_keys = |budget: &PodDisruptionBudget| {
+            let node = budget.selector.as_ref().and_then(|selector| selector.match_labels.get(LONGHORN_NODE));
+            let namespace = Some(&budget.metadata.namespace).filter(|name| by_namespace && !name.is_empty());
+            node.or(namespace).cloned().into_iter().collect()
+        };
+        let namespace = |pod: &Pod| vec![pod.metadata.namespace.clone()];
+        focus.add(facts, |facts| &mut facts.pod_disruption_budgets, budget_keys, namespace);
+        if is_for_drain(SourceId::ReplicaSets) {
+            focus.add(facts, |facts| &mut facts.replica_sets, |set| identity(&set.metadata), controller);
+        }
+        if is_for_drain(SourceId::StatefulSets) {
+            focus.add(facts, |facts| &mut facts.stateful_sets, |set| identity(&set.metadata), controller);
+        }
+        if is_for_drain(SourceId::PersistentVolumes) {
+            let claim = |volume: &PersistentVolume| {
+                let claim = volume.claim.as_ref().map(|(namespace, name)| format!("{namespace}/{name}"));
+                vec![claim.unwrap_or_default()]
+            };
+            focus.add(facts, |facts| &mut facts.persistent_volumes, claim, claims);
+        }
+        if is_for_drain(SourceId::LonghornVolumes) {
+            let claim = |volume: &Volume| vec![volume.claim.clone().unwrap_or_default()];
+            focus.add(facts, |facts| &mut facts.longhorn_volumes, claim, claims);
+        }
+        focus
+    }
+
+    /// Indexes a list. A node sees an item if a key of the item is its name or a key of one of its pods. All nodes see
+    /// an item that is malformed or has no keys.
+    fn add<T: Clone + 'static>(
+        &mut self,
+        facts: &mut Facts,
+        list: fn(&mut Facts) -> &mut Listed<T>,
+        mut keys_of_item: impl FnMut(&T) -> Vec<String>,
+        keys_of_pod: fn(&Pod) -> Vec<String>,
+    ) {
+        let items = replace(list(facts), Vec::new());
+        let (mut global, mut by_key) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
+        for (position, item) in items.iter().enumerate() {
+            let keys = if let Item::Good(good) = item { keys_of_item(good) } else { Vec::new() };
+            if keys.is_empty() {
+                global.push(position);
+            }
+            for key in keys {
+                by_key.entry(key).or_default().push(position);
+            }
+        }
+        self.0.push(Box::new(IndexedList { list, items, global, by_key, keys_of_pod }));
+    }
+
+    /// Puts this node's part of each list into the facts.
+    pub(super) fn show(&self, facts: &mut Facts, node: &str) {
+        for list in &self.0 {
+            list.show(facts, node);
+        }
+    }
+
+    /// Puts the complete lists back.
+    pub(super) fn restore(self, facts: &mut Facts) {
+        for list in self.0 {
+            list.restore(facts);
+        }
+    }
+}
+
+fn identity(metadata: &Metadata) -> Vec<String> {
+    vec![metadata.name.clone(), metadata.uid.clone()]
+}
+
+fn controller(pod: &Pod) -> Vec<String> {
+    pod.controller.iter().flat_map(|owner| [owner.name.clone(), owner.uid.clone()]).collect()
+}
+
+fn claims(pod: &Pod) -> Vec<String> {
+    pod.placement.claims.iter().map(|claim| format!("{}/{claim}", pod.metadata.namespace)).collect()
+}
+
+/// An [`IndexedList`] of any item type.
+trait Narrow {
+    fn show(&self, facts: &mut Facts, node: &str);
+    fn restore(self: Box<Self>, facts: &mut Facts);
+}
+
+struct IndexedList<T> {
+    list: fn(&mut Facts) -> &mut Listed<T>,
+    items: Vec<Item<T>>,
+    /// The positions of the items that all nodes see.
+    global: Vec<usize>,
+    by_key: BTreeMap<String, Vec<usize>>,
+    keys_of_pod: fn(&Pod) -> Vec<String>,
+}
+
+impl<T: Clone> Narrow for IndexedList<T> {
+    fn show(&self, facts: &mut Facts, node: &str) {
+        let keys: BTreeSet<String> =
+            facts.target_pods.good().flat_map(self.keys_of_pod).chain([node.to_owned()]).collect();
+        let own = keys.iter().filter_map(|key| self.by_key.get(key)).flatten();
+        let positions: BTreeSet<usize> = own.chain(&self.global).copied().collect();
+        replace((self.list)(facts), positions.into_iter().filter_map(|at| self.items.get(at)).cloned().collect());
+    }
+
+    fn restore(self: Box<Self>, facts: &mut Facts) {
+        replace((self.list)(facts), self.items);
+    }
+}
+
+/// Replaces the items of a known list and returns the previous items.
+fn replace<T>(listed: &mut Listed<T>, items: Vec<Item<T>>) -> Vec<Item<T>> {
+    match listed {
+        Observation::Known { value, .. } => std::mem::replace(value, items),
+        _ => Vec::new(),
+    }
+}
