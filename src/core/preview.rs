@@ -6,6 +6,7 @@
 mod action;
 mod all;
 mod clock;
+mod night;
 mod order;
 mod start;
 mod steps;
@@ -29,6 +30,7 @@ use crate::state::{FindingTimes, fill_since_from_request};
 pub use action::{Reboot, Route, Routes};
 pub use all::{Options, nodes};
 pub use clock::TIME_DEPENDENT_GATES;
+pub use night::{Basis, Entry, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle, night};
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use start::{Begin, StartTime};
 pub use steps::Step;
@@ -237,7 +239,7 @@ fn finish(
         node: name.to_owned(),
         verdict: Verdict::of(&findings).max(drains).max(busy),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
-        begins: start::start_time(input, trigger, is_approved, &findings),
+        begins: start::start_time(input, name, trigger, is_approved, &findings),
         strategy,
         strategy_reason,
         acts,

@@ -95,6 +95,14 @@ fn node_order() {
 }
 
 #[test]
+fn the_night_of_a_pool() {
+    let config = format!("expected_duration_seconds = 2700\n{NIGHT}[[pools]]\nname = \"all\"\nsoak_seconds = 300\n");
+    let (_folder, path) = folder(&[("maint.toml", &config)]);
+    let config = format!("{path}/maint.toml");
+    assert_run!("plan_night", maint(&["plan", "--from", DUMP, "--config", &config]).without(&path));
+}
+
+#[test]
 fn node_order_with_pending_requests() {
     let request = |name: &str, node: &str, time: &str, status: &str| {
         format!(

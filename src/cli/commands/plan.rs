@@ -20,7 +20,7 @@ const HELP: &str = "\
 Examples:
   maint plan worker2                                 show the action, the timing, the drain and every step
   maint plan worker2 --at 2026-12-05T01:00:00Z       evaluate windows, halts and holds at that time
-  maint plan                                         show which node is next
+  maint plan                                         show the order of the nodes and the expected night
   maint plan worker2 --from DUMP                     plan from a dump
 
 Exits with 0 if a run could start, 3 if it is blocked or its drain could never finish, and 4 if something could not be
@@ -30,7 +30,7 @@ evaluated. With several nodes, the worst result sets the exit code.";
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct Plan {
-    /// Node to plan for; if omitted, show the order in which nodes would be maintained
+    /// Node to plan for; if omitted, show the order of the nodes and when each would start
     node: Option<String>,
     /// Evaluate windows, halts and holds at this time, such as 2026-01-31T23:59:59Z; everything else uses the current
     /// state
@@ -99,8 +99,11 @@ impl Plan {
     fn plan_order(&self, common: &Common, mut gathered: Gathered, options: Options<'_>) -> anyhow::Result<Exit> {
         let candidates = preview::candidates(&options.with(&gathered.facts), &targets(&gathered.facts, None)?);
         let names: Vec<String> = candidates.nodes.iter().map(|candidate| candidate.node.clone()).collect();
-        let entries = preview::nodes(&mut gathered.facts, options, &names, PlanOrderEntry::of)
+        let summarize = |preview| (preview::Entry::of(&preview), PlanOrderEntry::of(preview));
+        let summaries = preview::nodes(&mut gathered.facts, options, &names, summarize)
             .map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
+        let (queue, entries): (Vec<_>, Vec<_>) = summaries.into_iter().unzip();
+        let night = preview::night(&options.with(&gathered.facts), &queue);
         let leader = options.leader.map(str::to_owned);
         let limit = options.settings.max_nodes_per_window;
         let mut arguments = String::new();
@@ -115,7 +118,7 @@ impl Plan {
         }
         arguments.push_str(&self.input.arguments());
         arguments.push_str(&common.arguments());
-        let report = PlanOrderReport::new(self.head(&gathered), candidates, entries, leader, limit, arguments);
+        let report = PlanOrderReport::new(self.head(&gathered), candidates, entries, night, leader, limit, arguments);
         match common.output {
             Output::Text => terminal::stdout(&output::order(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,

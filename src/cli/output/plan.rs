@@ -1,11 +1,12 @@
 //! Output of `maint plan`: what a run would do on a node, or which node is next.
 
+mod night;
 mod text;
 
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
 use maint_core::drain::{self};
-use maint_core::preview::{ActionChoice, Candidate, Candidates, Drain, InFlight, Preview, StartTime, Step};
+use maint_core::preview::{ActionChoice, Candidate, Candidates, Drain, InFlight, Night, Preview, StartTime, Step};
 use maint_core::report::FindingReport;
 use maint_core::text::count;
 use serde::Serialize;
@@ -188,6 +189,8 @@ pub struct PlanOrderReport {
     pub next: Option<String>,
     /// The nodes, in the order in which they would start.
     pub nodes: Vec<PlanOrderEntry>,
+    /// When each node would start, and which nodes would not.
+    pub night: Night,
     /// Maximum number of nodes that start in one window.
     pub max_nodes_per_window: u32,
     /// Arguments that repeat this query for one node, each preceded by a space.
@@ -240,6 +243,7 @@ impl PlanOrderReport {
         head: PlanHeader,
         candidates: Candidates,
         entries: Vec<PlanOrderEntry>,
+        night: Night,
         leader: Option<String>,
         max_nodes_per_window: u32,
         arguments: String,
@@ -262,6 +266,7 @@ impl PlanOrderReport {
             next: nodes.iter().find(|node| node.verdict == Verdict::Clear).map(|node| node.node.clone()),
             unknown,
             nodes,
+            night,
             max_nodes_per_window,
             arguments,
         }

@@ -45,6 +45,8 @@ pub struct Maintenance {
     pub held_at: Option<Timestamp>,
     /// Whether the run has started (`status.node` is set).
     pub started: bool,
+    /// When the run started, if its timeline still shows that.
+    pub started_at: Option<Timestamp>,
     /// `status.approval.valid`
     pub approved: bool,
     /// The condition `Drained`. It is unknown for a run that does not drain.
@@ -71,6 +73,13 @@ fn blocker(finding: &Fields<'_>) -> Option<String> {
 /// Reads `node.members` of a status.
 fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
     status.optional_object("node")?.map_or(Ok(BTreeMap::new()), |node| node.integer_map("members"))
+}
+
+/// Reads the start of a run from its timeline. An invalid one is skipped, because it only supplies an estimate.
+fn start_time(status: &Fields<'_>) -> Option<Timestamp> {
+    let timeline = status.objects("timeline").ok()?;
+    let first = timeline.iter().find(|entry| entry.str("phase") == Ok(Phase::Cordoning.as_str()))?;
+    first.optional_time("at").ok()?
 }
 
 impl Maintenance {
@@ -136,6 +145,7 @@ impl Source for Maintenance {
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,
             started: object("node")?.is_some(),
+            started_at: status.as_ref().and_then(start_time),
             approved: object("approval")?.map_or(Ok(None), |approval| approval.optional_bool("valid"))? == Some(true),
             drained: drained.map_or(TriState::Unknown, |condition| condition.status),
             waits_since: findings.iter().filter_map(finding_start).collect(),

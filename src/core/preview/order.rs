@@ -1,5 +1,7 @@
 //! Lists the nodes with a reboot request, in the order in which their runs would start.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -94,7 +96,8 @@ fn from_maintenance(record: &Maintenance) -> Candidate {
 
 /// Requests on nodes that have no Maintenance yet. It will be created shortly and be the newest.
 fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
-    let known = |name: &str| known.iter().any(|one| one.node == name) || in_flight.iter().any(|run| run.node == name);
+    let known: BTreeSet<&String> =
+        known.iter().map(|one| &one.node).chain(in_flight.iter().map(|run| &run.node)).collect();
     let request = |node: &crate::facts::Node| {
         let name = node.metadata.name.as_str();
         let by = if let Some(trigger) = triggers_of(node, input.settings, input.now).first() {
@@ -104,7 +107,7 @@ fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFligh
         } else {
             return None;
         };
-        (!known(name)).then(|| Candidate { request: Some(by), ..without_request(name) })
+        (!known.contains(&node.metadata.name)).then(|| Candidate { request: Some(by), ..without_request(name) })
     };
     input.facts.nodes.good().filter_map(request).collect()
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::Input;
 use crate::api::{Finding, GateId, Trigger};
-use crate::config::{Mode, Settings};
+use crate::config::{Mode, Pool, Settings};
 use crate::windows::{WindowState, local_and_utc};
 
 crate::api::names! {
@@ -44,7 +44,13 @@ impl StartTime {
     }
 }
 
-pub(super) fn start_time(input: &Input<'_>, trigger: Trigger, is_approved: bool, findings: &[Finding]) -> StartTime {
+pub(super) fn start_time(
+    input: &Input<'_>,
+    node: &str,
+    trigger: Trigger,
+    is_approved: bool,
+    findings: &[Finding],
+) -> StartTime {
     let at = input.at.unwrap_or(input.now);
     if trigger == Trigger::Manual {
         let message = "as soon as the gates pass: windows do not apply to manual runs".to_owned();
@@ -55,7 +61,8 @@ pub(super) fn start_time(input: &Input<'_>, trigger: Trigger, is_approved: bool,
         let message = "never automatically: no window is configured".to_owned();
         return StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) };
     }
-    let mut begins = in_windows(settings, at, is_window_blocked(findings));
+    let pool = input.facts.nodes.named(node).and_then(|node| settings.pool_of(node));
+    let mut begins = in_windows(settings, pool, at, is_window_blocked(findings));
     let obstacle = match settings.mode {
         Mode::Observe => Some("nothing starts automatically in mode observe"),
         Mode::Approve if !is_approved => Some("it needs an approval first"),
@@ -73,8 +80,8 @@ fn is_window_blocked(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks())
 }
 
-fn in_windows(settings: &Settings, at: Timestamp, blocked: bool) -> StartTime {
-    let schedule = settings.schedule();
+fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
+    let schedule = settings.schedule_of(pool);
     let open = match schedule.state(at) {
         WindowState::Open(open) => Some(open),
         WindowState::Closed(_) => None,

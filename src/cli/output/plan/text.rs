@@ -9,6 +9,7 @@ use maint_core::text::{duration, sanitize};
 use super::super::style::Style;
 use super::super::table::table;
 use super::super::text::{format_age, push, push_finding, push_not_checked};
+use super::night::push_night;
 use super::{PlanHeader, PlanOrderReport, PlanReport};
 
 /// The last line of both reports.
@@ -96,7 +97,13 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         |node| format!("{node} runs maint's leader and goes last"),
     );
     let per_window = node_limit(report.max_nodes_per_window);
-    let order = format!("oldest request first; {leader}; blocked nodes are skipped; {per_window} per window");
+    let order = if report.night.has_pools {
+        format!(
+            "pools first, one zone at a time; servers last; then oldest request first; {leader}; blocked nodes are skipped"
+        )
+    } else {
+        format!("oldest request first; {leader}; blocked nodes are skipped; {per_window} per window")
+    };
     push(&mut text, &format!("  {}", style.dim(&sanitize(&order))));
     let evaluated = "each node is evaluated on its own; after one node goes down, the others are evaluated again";
     push(&mut text, &format!("  {}", style.dim(evaluated)));
@@ -125,6 +132,7 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
             push(&mut text, &format!("{indent}{}", style.dim(&sanitize(&format!("request: {request}{waits}")))));
         }
     }
+    push_night(&mut text, &report.night, report.requested);
     if let Some(first) = report.nodes.first() {
         push(&mut text, "");
         let example = report.next.as_ref().unwrap_or(&first.node);

@@ -1,0 +1,95 @@
+//! Text output of the forecast in `maint plan`.
+
+use std::collections::BTreeMap;
+
+use maint_core::config::{Mode, Zone};
+use maint_core::preview::{Basis, Estimate, Night, NightRun, Obstacle};
+use maint_core::text::{count, duration, list, sanitize};
+use maint_core::windows::{local, local_and_utc};
+
+use super::super::table::table;
+use super::super::text::push;
+
+/// Maximum number of nodes that are named for one obstacle.
+const MAX_NAMED_NODES: usize = 10;
+
+/// Appends the forecast. Without a window it is left out, because the gates already say so.
+pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
+    if night.runs.is_empty()
+        && night.left_out.iter().all(|one| matches!(one.reason, Obstacle::NoWindow | Obstacle::Blocked))
+    {
+        return;
+    }
+    push(text, "");
+    let condition = if requested { "" } else { " if every node requested a reboot" };
+    push(text, &format!("expected runs{condition}"));
+    for window in &night.windows {
+        let [opens, latest] = [window.starts_at, window.latest_start].map(|at| local_and_utc(at, &window.time_zone));
+        push(text, &sanitize(&format!("  window {}: from {opens}, latest start {latest}", window.opening)));
+    }
+    if let Some(last) = night.runs.iter().max_by_key(|run| run.ends_at) {
+        text.push_str(&table(&rows(night)));
+        let end = local_and_utc(last.ends_at, &time_zone(night, last));
+        push(text, &format!("  {} until about {end}, if the gates keep passing", count(night.runs.len(), "run")));
+    }
+    let mut left_out: BTreeMap<(Obstacle, &str), Vec<&str>> = BTreeMap::new();
+    for one in &night.left_out {
+        left_out.entry((one.reason, &one.message)).or_default().push(&one.node);
+    }
+    if !left_out.is_empty() {
+        push(text, "");
+        push(text, "not expected to start");
+    }
+    for ((_, why), nodes) in left_out {
+        push(text, &sanitize(&format!("  {}: {why}", list(nodes, MAX_NAMED_NODES))));
+    }
+}
+
+fn time_zone(night: &Night, run: &NightRun) -> Zone {
+    let own = night.windows.iter().find(|window| run.opening.as_ref() == Some(&window.opening));
+    own.or(night.windows.first()).map_or(Zone::UTC, |window| window.time_zone.clone())
+}
+
+/// The table, without the columns that no run needs.
+fn rows(night: &Night) -> Vec<Vec<String>> {
+    let any = |has: fn(&NightRun) -> bool| night.runs.iter().any(has);
+    let overlap = night.runs.last().is_some_and(|last| last.group < night.runs.len());
+    let shown = [overlap, true, true, any(|run| run.pool.is_some()), any(|run| run.zone.is_some()), true, true];
+    let row = |cells: [String; 7]| -> Vec<String> {
+        cells.iter().zip(shown).filter(|(_, is_shown)| *is_shown).map(|(cell, _)| sanitize(cell)).collect()
+    };
+    let cells = |run: &NightRun| {
+        let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "-".to_owned());
+        [
+            run.group.to_string(),
+            local(run.starts_at, &time_zone(night, run)),
+            run.node.clone(),
+            name(&run.pool),
+            name(&run.zone),
+            duration(run.duration.seconds),
+            notes(night.mode, run),
+        ]
+    };
+    let header = ["GROUP", "START", "NODE", "POOL", "ZONE", "DURATION", "NOTE"].map(str::to_owned);
+    std::iter::once(header).chain(night.runs.iter().map(cells)).map(row).collect()
+}
+
+fn notes(mode: Mode, run: &NightRun) -> String {
+    let Estimate { basis, runs, .. } = run.duration;
+    let runs = count(runs, "run");
+    let basis = match basis {
+        Basis::Node => format!("duration from {runs} of this node"),
+        Basis::Pool => format!("duration from {runs} in its pool"),
+        Basis::Cluster => format!("duration from {runs} of other nodes"),
+        Basis::Configured => "configured duration".to_owned(),
+    };
+    let start = match mode {
+        _ if run.opening.is_none() => Some("manual"),
+        _ if run.by_itself => None,
+        Mode::Observe => Some("does not start in mode observe"),
+        Mode::Approve | Mode::Auto => Some("needs an approval"),
+    };
+    let notes: Vec<&str> =
+        [run.canary.then_some("canary"), start, Some(basis.as_str())].into_iter().flatten().collect();
+    notes.join("; ")
+}

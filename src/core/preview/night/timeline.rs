@@ -1,0 +1,342 @@
+//! Steps through a night from one event to the next, and starts each waiting node as soon as the rules allow it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::durations::Durations;
+use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
+use crate::api::{Phase, after};
+use crate::config::Pool;
+use crate::facts::Node;
+use crate::fleet::{Fleet, Members, Order, Place, Quorums, Stage, is_active, kured_concurrency};
+use crate::gates::nodes;
+use crate::gates::reading::departure;
+use crate::preview::Input;
+use crate::text::count;
+use crate::windows::WindowState;
+
+/// A node that occupies a slot of the limits: it is unavailable, in a run or soaking.
+struct Slot<'a> {
+    node: &'a str,
+    place: Place<'a>,
+    members: Members,
+    /// When its run ends. It is in the past without a run.
+    ends: Timestamp,
+    /// When the slot is free again.
+    frees: Timestamp,
+}
+
+/// A pool, or the nodes without one, in its next window occurrence.
+struct Round<'a> {
+    window: NightWindow,
+    /// The nodes that have started in the occurrence.
+    started: BTreeSet<&'a str>,
+    /// When its first run has succeeded and soaked.
+    canary_ends: Option<Timestamp>,
+}
+
+/// Requests that the same limits and order apply to.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Lane<'a> {
+    is_unattended: bool,
+    stage: Stage<'a>,
+    pool: Option<&'a str>,
+}
+
+struct Waiting<'a> {
+    entry: &'a Entry,
+    place: Place<'a>,
+    /// The position of its lane.
+    lane: usize,
+    /// The end of a run that is known to exclude this one.
+    not_before: Timestamp,
+}
+
+struct Timeline<'a> {
+    input: Input<'a>,
+    fleet: Fleet<'a>,
+    durations: Durations<'a>,
+    quorums: Quorums<'a>,
+    concurrency: usize,
+    now: Timestamp,
+    slots: Vec<Slot<'a>>,
+    rounds: BTreeMap<Option<&'a str>, Round<'a>>,
+    runs: Vec<NightRun>,
+}
+
+pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
+    let mut timeline = Timeline::new(*input);
+    // While another node is in a run or soaks, many gates block for that reason alone.
+    let is_busy = timeline.slots.iter().any(|slot| slot.frees < Timestamp::MAX);
+    let block = |entry: &'a Entry| if is_busy { entry.own_block.as_ref() } else { entry.block.as_ref() };
+    let unblocked = || entries.iter().filter(|entry| block(entry).is_none());
+    timeline.open_rounds(unblocked());
+    let queued: Vec<&Entry> = unblocked().filter(|entry| timeline.window_obstacle(entry).is_none()).collect();
+    timeline.play(&queued);
+    let started: BTreeSet<&str> = timeline.runs.iter().map(|run| run.node.as_str()).collect();
+    let leave_out = |entry: &'a Entry| {
+        let blocked = block(entry).map(|why| (Obstacle::Blocked, why.clone()));
+        let (reason, message) =
+            blocked.or_else(|| timeline.window_obstacle(entry)).unwrap_or_else(|| timeline.late_obstacle(entry));
+        LeftOut { node: entry.node.clone(), reason, message }
+    };
+    let left_out = entries.iter().filter(|entry| !started.contains(entry.node.as_str())).map(leave_out).collect();
+    let mut windows: Vec<NightWindow> = timeline.rounds.into_values().map(|round| round.window).collect();
+    windows.sort_by(|one, other| (one.starts_at, &one.opening).cmp(&(other.starts_at, &other.opening)));
+    windows.dedup();
+    Night {
+        windows,
+        ends_at: timeline.runs.iter().map(|run| run.ends_at).max(),
+        runs: timeline.runs,
+        left_out,
+        mode: input.settings.mode,
+        has_pools: !input.settings.pools.is_empty(),
+    }
+}
+
+fn soak_end(place: &Place<'_>, ends: Timestamp) -> Timestamp {
+    after(ends, place.pool.map_or(0, |pool| pool.soak_seconds))
+}
+
+fn is_reached(number: usize, limit: u32) -> bool {
+    usize::try_from(limit).is_ok_and(|limit| number >= limit)
+}
+
+impl<'a> Timeline<'a> {
+    fn new(input: Input<'a>) -> Self {
+        let Input { facts, settings, now, at, .. } = input;
+        let fleet = Fleet::of(facts, settings);
+        let mut timeline = Self {
+            input,
+            durations: Durations::of(&input, &fleet),
+            fleet,
+            quorums: if settings.is_parallel() { Quorums::of(facts, settings) } else { Quorums::default() },
+            concurrency: kured_concurrency(facts).unwrap_or(usize::MAX),
+            now: at.unwrap_or(now),
+            slots: Vec::new(),
+            rounds: BTreeMap::new(),
+            runs: Vec::new(),
+        };
+        timeline.slots = timeline.occupied_slots();
+        timeline
+    }
+
+    /// The runs in flight, the nodes that soak, and those that are unavailable for another reason and stay so.
+    fn occupied_slots(&self) -> Vec<Slot<'a>> {
+        let Input { facts, settings, now, .. } = self.input;
+        let idle = |node: &'a str, frees| {
+            let place = self.fleet.place(node);
+            (node, Slot { node, place, members: Members::new(), ends: Timestamp::MIN, frees })
+        };
+        let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
+        let soaking = settings.pools.iter().flat_map(|pool| self.fleet.soaking(pool, now));
+        slots.extend(soaking.map(|(node, frees)| idle(node, frees)));
+        let is_down = |node: &&Node| {
+            let is_unavailable = node.is_cordoned() || departure(node).is_some() || nodes::not_ready(node).is_some();
+            is_unavailable && !nodes::is_ignored(settings, node)
+        };
+        slots.extend(facts.nodes.good().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
+        let held = facts.maintenances.good().filter(|run| run.in_flight() && !is_active(run));
+        slots.extend(held.map(|run| idle(&run.node_name, Timestamp::MAX)));
+        for run in self.fleet.active() {
+            let (node, place) = (run.node_name.as_str(), self.fleet.place(&run.node_name));
+            let seconds = self.durations.estimate(&self.fleet, node, &run.scope).seconds;
+            let ends = after(run.started_at.unwrap_or(now), seconds).max(now);
+            slots.insert(node, Slot { node, place, members: run.members.clone(), ends, frees: soak_end(&place, ends) });
+        }
+        slots.into_values().collect()
+    }
+
+    /// Finds the first window occurrence in which a node of each pool may start.
+    fn open_rounds(&mut self, entries: impl Iterator<Item = &'a Entry>) {
+        let mut firsts: BTreeMap<Option<&str>, (Timestamp, Option<&Pool>)> = BTreeMap::new();
+        for entry in entries.filter(|entry| !entry.manual) {
+            let (place, Some(earliest)) = (self.fleet.place(&entry.node), entry.earliest) else { continue };
+            let first = firsts.entry(place.pool_name()).or_insert((earliest, place.pool));
+            first.0 = first.0.min(earliest);
+        }
+        for (name, (first, pool)) in firsts {
+            let WindowState::Open(open) = self.input.settings.schedule_of(pool).state(first) else { continue };
+            let window = NightWindow {
+                opening: open.opening.id(),
+                starts_at: open.opening.starts_at,
+                // An adjacent window is another occurrence, with its own limit and canary.
+                latest_start: open.latest_start.min(after(open.opening.ends_at, -1)),
+                time_zone: open.opening.zone.clone(),
+            };
+            let earlier = || self.fleet.runs_of(pool).filter(|run| run.occurrence.as_ref() == Some(&window.opening));
+            let canary_ends = earlier().filter_map(|run| match run.ended() {
+                Some(ended) => {
+                    (run.phase == Phase::Succeeded).then(|| soak_end(&self.fleet.place(&run.node_name), ended))
+                }
+                None => self.slots.iter().find(|slot| slot.node == run.node_name).map(|slot| slot.frees),
+            });
+            let (canary_ends, started) = (canary_ends.min(), earlier().map(|run| run.node_name.as_str()).collect());
+            self.rounds.insert(name, Round { window, started, canary_ends });
+        }
+    }
+
+    /// Why the windows exclude a node from its pool's round.
+    fn window_obstacle(&self, entry: &Entry) -> Option<(Obstacle, String)> {
+        let round = self.rounds.get(&self.fleet.place(&entry.node).pool_name());
+        match round.zip(entry.earliest) {
+            _ if entry.manual => None,
+            Some((round, earliest)) if earliest <= round.window.latest_start => None,
+            Some(_) => Some((Obstacle::LaterWindow, "may start only in a later window".to_owned())),
+            None => Some((Obstacle::NoWindow, "no window allows an unattended run".to_owned())),
+        }
+    }
+
+    /// Why a node's turn did not come.
+    fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
+        let place = self.fleet.place(&entry.node);
+        if self.is_limit_reached(&place, &entry.node, |slot| slot.frees == Timestamp::MAX) {
+            return (Obstacle::Blocked, "too many other nodes are unavailable".to_owned());
+        }
+        match self.fleet.nodes_per_window(place.pool).filter(|_| self.is_window_full(&place)) {
+            Some(limit) => {
+                let of_pool = place.pool_name().map(|pool| format!(" of pool {pool}")).unwrap_or_default();
+                let limit = count(limit, "node");
+                (Obstacle::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
+            }
+            None => (Obstacle::NoTime, "the latest start passes before its turn".to_owned()),
+        }
+    }
+
+    /// Starts as many of the nodes as the night allows.
+    fn play(&mut self, entries: &[&'a Entry]) {
+        let order = Order::of(&self.fleet);
+        let lane_of = |entry: &Entry| {
+            let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
+            Lane { is_unattended: !entry.manual, stage, pool: self.fleet.place(&entry.node).pool_name() }
+        };
+        let mut entries: Vec<(Lane<'a>, &'a Entry)> = entries.iter().map(|entry| (lane_of(entry), *entry)).collect();
+        entries.sort_by_key(|(lane, _)| (lane.is_unattended, lane.stage));
+        let mut lanes: Vec<(Lane<'a>, Place<'a>, usize)> = Vec::new();
+        let mut waiting = Vec::new();
+        for (lane, entry) in entries {
+            let place = self.fleet.place(&entry.node);
+            let position = lanes.iter().position(|(known, ..)| *known == lane).unwrap_or(lanes.len());
+            match lanes.get_mut(position) {
+                Some((_, _, left)) => *left += 1,
+                None => lanes.push((lane, place, 1)),
+            }
+            waiting.push(Waiting { entry, place, lane: position, not_before: Timestamp::MIN });
+        }
+        // Each pass moves to a later event, and only a start adds events.
+        while !waiting.is_empty() {
+            let now = self.now;
+            self.slots.retain(|slot| now < slot.frees);
+            let mut is_closed = vec![false; lanes.len()];
+            waiting.retain_mut(|one| {
+                let Some(is_closed) = is_closed.get_mut(one.lane).filter(|closed| !**closed) else { return true };
+                if now < one.not_before {
+                    return true;
+                }
+                *is_closed = !self.is_turn_of(one, &lanes);
+                if *is_closed || !self.fits(one) {
+                    return true;
+                }
+                self.start(one);
+                if let Some((_, _, left)) = lanes.get_mut(one.lane) {
+                    *left -= 1;
+                }
+                false
+            });
+            let of_slots = self.slots.iter().flat_map(|slot| [slot.ends, slot.frees]);
+            let events = of_slots.chain(self.rounds.values().map(|round| round.window.starts_at));
+            let Some(next) = events.filter(|at| now < *at && *at < Timestamp::MAX).min() else { break };
+            self.now = next;
+        }
+    }
+
+    fn is_window_full(&self, place: &Place<'_>) -> bool {
+        let started = self.rounds.get(&place.pool_name()).map_or(0, |round| round.started.len());
+        self.fleet.nodes_per_window(place.pool).is_some_and(|limit| is_reached(started, limit))
+    }
+
+    /// Whether the node's window admits another run now.
+    fn is_window_open(&self, place: &Place<'_>) -> bool {
+        let is_now = |round: &Round<'_>| (round.window.starts_at..=round.window.latest_start).contains(&self.now);
+        self.rounds.get(&place.pool_name()).is_some_and(is_now) && !self.is_window_full(place)
+    }
+
+    fn is_limit_reached(&self, place: &Place<'_>, node: &str, counts: impl Fn(&Slot<'_>) -> bool) -> bool {
+        let others = self.slots.iter().filter(|slot| counts(slot) && slot.node != node && place.counts(&slot.place));
+        is_reached(others.count(), self.fleet.limit(place.pool))
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Slot<'a>> {
+        self.slots.iter().filter(|slot| self.now < slot.ends)
+    }
+
+    /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of requests.
+    fn is_turn_of(&self, one: &Waiting<'a>, lanes: &[(Lane<'a>, Place<'a>, usize)]) -> bool {
+        let Some((own, ..)) = lanes.get(one.lane) else { return false };
+        if own.is_unattended {
+            let canary_ends = self.rounds.get(&own.pool).and_then(|round| round.canary_ends);
+            let has_canary = one.place.pool.is_some_and(|pool| pool.canary);
+            let is_ahead = |(lane, place, left): &(Lane<'a>, Place<'a>, usize)| {
+                lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(place)
+            };
+            if !self.is_window_open(&one.place)
+                || (has_canary && canary_ends.is_some_and(|ends| self.now < ends))
+                || lanes.iter().any(is_ahead)
+            {
+                return false;
+            }
+        }
+        self.running().count() < self.concurrency && !self.is_limit_reached(&one.place, &one.entry.node, |_| true)
+    }
+
+    /// Checks whether the node may be down together with the nodes that are in a run.
+    fn fits(&self, one: &mut Waiting<'a>) -> bool {
+        let node = one.entry.node.as_str();
+        // The leader hands over only while no run is in flight.
+        let is_alone = self.input.leader == Some(node);
+        let excludes = |slot: &&Slot<'a>| {
+            is_alone
+                || slot.node == node
+                || one.place.separation(&slot.place).is_some()
+                || self.quorums.shared_volume(node, slot.node).is_some()
+        };
+        if let Some(ends) = self.running().find(excludes).map(|slot| slot.ends) {
+            one.not_before = ends;
+            return false;
+        }
+        let others: Vec<(&str, &Members)> = self.running().map(|slot| (slot.node, &slot.members)).collect();
+        self.quorums.conflict(node, &others).is_none()
+    }
+
+    fn start(&mut self, one: &Waiting<'a>) {
+        let Waiting { entry, place, .. } = *one;
+        let node = entry.node.as_str();
+        let duration = self.durations.estimate(&self.fleet, node, &entry.scope);
+        let ends = after(self.now, duration.seconds.max(1));
+        let frees = soak_end(&place, ends);
+        let (mut opening, mut canary) = (None, false);
+        if let Some(round) = self.rounds.get_mut(&place.pool_name()).filter(|_| !entry.manual) {
+            opening = Some(round.window.opening.clone());
+            canary = round.canary_ends.is_none() && place.pool.is_some_and(|pool| pool.canary);
+            round.canary_ends.get_or_insert(frees);
+            round.started.insert(node);
+        }
+        let latest = self.runs.last().map_or(0, |run| run.group);
+        let overlaps = self.runs.iter().rev().take_while(|run| run.group == latest).any(|run| self.now < run.ends_at);
+        self.runs.push(NightRun {
+            node: entry.node.clone(),
+            pool: place.pool_name().map(str::to_owned),
+            zone: Some(place.zone).filter(|zone| !zone.is_empty()).map(str::to_owned),
+            canary,
+            group: latest + usize::from(!overlaps),
+            opening,
+            by_itself: entry.by_itself,
+            starts_at: self.now,
+            ends_at: ends,
+            duration,
+        });
+        self.slots.retain(|slot| slot.node != node);
+        self.slots.push(Slot { node, place, members: self.quorums.members(node).clone(), ends, frees });
+    }
+}
