@@ -12,7 +12,7 @@ spec:
             # kured queries this URL before every reboot. The kubelet substitutes the node name.
             - --prometheus-url=http://maint.maint.svc/kured/$(KURED_NODE_ID)
             # The query interval, and so the longest delay before kured sees a grant.
-            - --period=1m
+            - --period=10s
             # Without a timeout, kured can drain and hold its lock indefinitely.
             - --drain-timeout=15m
             - --force-reboot=false

@@ -2,7 +2,7 @@
 # which is their default. Apply the RBAC separately: kubectl apply --server-side -f rbac.yaml
 configuration:
   prometheusUrl: http://maint.maint.svc/kured/$(KURED_NODE_ID)
-  period: 1m
+  period: 10s
   drainTimeout: 15m
   forceReboot: false
   lockTtl: 0

@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use maint_core::api::QueryOrigin;
 use maint_core::api::names::ANNOTATION_ASKED;
 use maint_core::api::record::Maintenance;
+use maint_core::api::{Phase, QueryOrigin};
 use maint_core::config::Settings;
 use maint_core::facts::Observation;
 use maint_core::kured::metrics::reboot_required;
@@ -29,7 +29,7 @@ use maint_core::mutant;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
-use crate::runtime::Env;
+use crate::runtime::{Env, Instant};
 
 pub use crate::client::{Fetch, HttpFetch};
 pub use port::{ApiQueryPort, NodeRecords, QueryPort, QuerySnapshot};
@@ -100,8 +100,12 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         if let Admission::Cached(answer) = self.cache().admit(node, address.as_deref(), started) {
             return answer;
         }
+        if let Ok(Some(refusal)) = self.env.clock.timeout(BUDGET, self.repeat_refusal(node, started)).await {
+            return refusal;
+        }
+        let left = BUDGET.saturating_sub(self.env.clock.instant().duration_since(started));
         // Boxed, because a future with four concurrent lists is large.
-        let evaluated = self.env.clock.timeout(BUDGET, Box::pin(self.evaluate(node))).await;
+        let evaluated = self.env.clock.timeout(left, Box::pin(self.evaluate(node))).await;
         let at = (self.env.clock.now(), started);
         let Ok((answer, view)) = evaluated else {
             let answer = QueryDecision::deny(format!("the API server did not respond in time for {node}"));
@@ -110,6 +114,9 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         };
         let existing = query::node_of(&view.facts, node).ok().map(|found| found.is_some());
         self.cache().store(node, &answer, existing, at);
+        if let Some(version) = self.pending_version(&view.records, &answer) {
+            self.cache().set_pending(node, version.to_owned(), started);
+        }
         if answer == QueryDecision::Allow {
             tracing::info!(node, address, "allowed kured to reboot");
         } else {
@@ -117,6 +124,28 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         }
         self.spawn_write(node.to_owned(), address, answer.clone(), view);
         answer
+    }
+
+    /// Repeats a recent refusal after one read instead of four, if the node's request is still pending and unchanged.
+    async fn repeat_refusal(&self, node: &str, now: Instant) -> Option<QueryDecision> {
+        let (refusal, version) = self.cache().pending_refusal(node, now)?;
+        let records = self.port.records(node).await;
+        if self.pending_version(&records, &refusal)? != version {
+            return None;
+        }
+        self.cache().repeat(node, self.env.clock.now());
+        Some(refusal)
+    }
+
+    /// The resourceVersion of the node's only open Maintenance, if it is pending and no query needs to be recorded.
+    fn pending_version<'a>(&self, records: &'a NodeRecords, answer: &QueryDecision) -> Option<&'a str> {
+        let mut open = query::tracking_queries(records.as_ref().ok()?);
+        let record = open.next().filter(|record| record.phase() == Phase::Pending)?;
+        let now = self.env.clock.now();
+        let is_recorded = |source| request::query_annotation(record, answer, source, true, now).is_none();
+        let is_settled =
+            open.next().is_none() && is_recorded(QueryOrigin::Kured) && is_recorded(QueryOrigin::Elsewhere);
+        record.metadata.resource_version.as_deref().filter(|_| is_settled)
     }
 
     /// Reads the cluster and decides.

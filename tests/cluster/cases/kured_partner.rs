@@ -25,7 +25,7 @@ pub const QUERIED: Limit = Limit::seconds("kured-asked", 60);
 const KUBECTL: Limit = Limit::seconds("kubectl", 60);
 /// Shorter intervals than those in `deploy/kured`.
 const SHORT_INTERVALS: [(&str, &str); 2] =
-    [("--period=1m", "--period=3s"), ("--drain-timeout=15m", "--drain-timeout=12s")];
+    [("--period=10s", "--period=3s"), ("--drain-timeout=15m", "--drain-timeout=12s")];
 /// Shortens the fake kured's startup phase.
 const TIME_FACTOR: &str = "--time-factor=0.03";
 /// How long a node stays down.

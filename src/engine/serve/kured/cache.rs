@@ -14,6 +14,8 @@ use crate::runtime::Instant;
 
 /// The minimum interval between cluster reads, per node and kind of sender.
 pub(super) const READ_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a refusal is repeated to a node whose pending Maintenance has not changed.
+const PENDING_REFUSAL: Duration = Duration::from_secs(60);
 /// The maximum number of cluster reads per second for unknown node names.
 const UNKNOWN_READS_PER_SECOND: u32 = 20;
 /// Beyond this many entries, the least recently queried node is evicted.
@@ -33,6 +35,8 @@ struct NodeEntry {
     /// kured's rate limit.
     last_read: [Option<Instant>; 2],
     refusal: Option<QueryDecision>,
+    /// The resourceVersion of the pending Maintenance that `refusal` is about, and when it was read.
+    pending: Option<(String, Instant)>,
     /// The last known addresses of kured on the node.
     addresses: Vec<String>,
     /// The time, response and source of the last query.
@@ -98,9 +102,31 @@ impl QueryCache {
         if new {
             entry.last_read = [Some(now), Some(now)];
         }
+        entry.pending = None;
         entry.refusal = (*answer != QueryDecision::Allow).then(|| answer.clone());
         let source = entry.last_query.as_ref().and_then(|(.., source)| *source);
         entry.last_query = Some((at, answer.message(), source));
+    }
+
+    /// Notes that the stored refusal is about a pending Maintenance with this resourceVersion.
+    pub fn set_pending(&mut self, node: &str, version: String, now: Instant) {
+        if let Some(entry) = self.nodes.get_mut(node) {
+            entry.pending = Some((version, now));
+        }
+    }
+
+    /// A recent refusal, and the resourceVersion of the pending Maintenance that it is about.
+    pub fn pending_refusal(&self, node: &str, now: Instant) -> Option<(QueryDecision, String)> {
+        let entry = self.nodes.get(node)?;
+        let (version, _) = entry.pending.as_ref().filter(|(_, at)| now.duration_since(*at) < PENDING_REFUSAL)?;
+        Some((entry.refusal.clone()?, version.clone()))
+    }
+
+    /// Records the time of a query that got the previous response again.
+    pub fn repeat(&mut self, node: &str, at: Timestamp) {
+        if let Some((last, ..)) = self.nodes.get_mut(node).and_then(|entry| entry.last_query.as_mut()) {
+            *last = at;
+        }
     }
 
     /// Marks that the node's query is being recorded. Returns false if the node is unknown or a write is already in

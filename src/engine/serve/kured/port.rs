@@ -38,6 +38,9 @@ pub trait QueryPort: Send + Sync + 'static {
     /// Reads the most recent state that concerns a node, never from a cache.
     fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
 
+    /// Reads only the Maintenances of a node.
+    fn records(&self, node: &str) -> impl Future<Output = NodeRecords> + Send;
+
     /// The pods of a node.
     fn pods(&self, node: &str) -> impl Future<Output = Listed<Pod>> + Send;
 
@@ -109,16 +112,6 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
         }
         Err(ReadError::Server(format!("the list of {} has too many pages", spec.resource)))
     }
-
-    async fn records(&self, node: &str) -> NodeRecords {
-        let selector = format!("spec.nodeName={node}");
-        let items = self.items::<FullRecord>(&FullRecord::SPEC, None, Some(&selector)).await;
-        let items = items.map_err(|error| format!("cannot read Maintenances: {error}"))?;
-        let mut found = items.into_iter().map(record).collect::<Result<Vec<Record>, String>>()?;
-        // Filter again in case the server ignores the field selector.
-        found.retain(|record| record.spec.node_name == node);
-        Ok(found)
-    }
 }
 
 /// A starting API server asks for a delay of one second, the least that `Retry-After` can express and more than a
@@ -160,6 +153,16 @@ impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
             self.records(node),
         );
         QuerySnapshot { facts, records }
+    }
+
+    async fn records(&self, node: &str) -> NodeRecords {
+        let selector = format!("spec.nodeName={node}");
+        let items = self.items::<FullRecord>(&FullRecord::SPEC, None, Some(&selector)).await;
+        let items = items.map_err(|error| format!("cannot read Maintenances: {error}"))?;
+        let mut found = items.into_iter().map(record).collect::<Result<Vec<Record>, String>>()?;
+        // Filter again in case the server ignores the field selector.
+        found.retain(|record| record.spec.node_name == node);
+        Ok(found)
     }
 
     async fn pods(&self, node: &str) -> Listed<Pod> {

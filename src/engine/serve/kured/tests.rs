@@ -91,6 +91,10 @@ impl QueryPort for Arc<Fake> {
         QuerySnapshot { facts, records: Ok(records) }
     }
 
+    async fn records(&self, _: &str) -> NodeRecords {
+        Ok(self.world().records.iter().map(|one| serde_json::from_value(one.clone()).expect("a record")).collect())
+    }
+
     async fn pods(&self, _: &str) -> Listed<Pod> {
         known(&self.world().pods, self.clock.now())
     }
