@@ -29,6 +29,20 @@ run_has() {
 }
 wait_for_phase() { wait_until 420 run_has "$1" ".phase == \"$2\""; }
 
+# The latest run of each node: when it first entered each phase, and when kured took its lock, in seconds.
+night_runs() {
+  local node
+  for node in "${NODES[@]}"; do latest_run "$node"; done | jq -s 'map(.status |
+    (.timeline | reverse | map({(.phase): (.at | fromdate)}) | add) + {locked: (.kured.seenLock[:19] + "Z" | fromdate)})'
+}
+
+# audited_requests FROM UNTIL: maint's requests that the API servers logged. A reboot can cut off a line.
+audited_requests() {
+  cat "$STATE"/worker?/log/audit/*.log | jq -Rn --arg from "$1" --arg until "$2" '
+    [inputs | fromjson? | select(.requestReceivedTimestamp | . >= $from and . < $until)] |
+    unique_by(.auditID) | map({verb, code: .responseStatus.code})'
+}
+
 # The requests that the receivers got during this case.
 notifications() { tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl"; }
 

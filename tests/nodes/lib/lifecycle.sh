@@ -86,6 +86,8 @@ configure_control_plane() {
   for phase in certs/all kubeconfig/all etcd/local control-plane/all; do
     on "$1" kubeadm init phase "${phase%/*}" "${phase#*/}" --config "$config"
   done
+  # kubeadm mounts this directory into the API server.
+  on "$1" cp "$STATE/node/audit-policy.yaml" /etc/kubernetes/pki
   # Probed every 10 s, a static pod becomes Ready up to 20 s after it works.
   on "$1" sed -i '/startupProbe:/,/timeoutSeconds:/{s/Seconds: 10/Seconds: 2/; s/Threshold: 24/Threshold: 120/}' \
     /etc/kubernetes/manifests/{etcd,kube-{apiserver,controller-manager,scheduler}}.yaml

@@ -4,5 +4,4 @@ images:
 patches:
   - target: {kind: DaemonSet, name: kured}
     patch: |
-      - {op: add, path: /spec/template/spec/containers/0/args/-, value: --period=3s}
       - {op: add, path: /spec/template/spec/terminationGracePeriodSeconds, value: 1}

@@ -20,6 +20,12 @@ etcd:
       - {name: heartbeat-interval, value: "200"}
       - {name: election-timeout, value: "2000"}
       - {name: unsafe-no-fsync, value: "true"}
+apiServer:
+  extraArgs:
+    - {name: audit-policy-file, value: /etc/kubernetes/pki/audit-policy.yaml}
+    - {name: audit-log-path, value: /var/log/audit/audit.log}
+  extraVolumes:
+    - {name: audit, hostPath: /var/log/audit, mountPath: /var/log/audit, pathType: DirectoryOrCreate}
 controllerManager:
   extraArgs: &election
     - {name: leader-elect-lease-duration, value: 25s}
