@@ -70,6 +70,7 @@ mod persist;
 mod placement;
 mod preflight;
 mod queue;
+mod reads;
 mod required;
 mod returning;
 mod run;
@@ -79,6 +80,7 @@ mod storage;
 mod transitions;
 mod verify;
 mod waited;
+mod waits;
 
 use jiff::Timestamp;
 
@@ -98,7 +100,9 @@ pub(crate) use persist::finding_of;
 pub use persist::record_of;
 pub use placement::{LeaderPlacement, declines_lease};
 pub(crate) use queue::{QueueKey, queue_key};
+pub use reads::{ReadPolicy, commit_facts};
 pub use required::{RequiredFacts, required_drain_facts, required_facts};
+pub use waits::{TurnWait, blocker_sources, is_still_blocked, turn_sources, turn_wait};
 
 use run::{Run, Target};
 

@@ -3,7 +3,7 @@
 //! A reconciler reads its Maintenance and the facts, decides ([`maint_core::plan::step`]), writes the status, applies
 //! the effects and waits. It keeps no essential state, so a new leader continues with the same result. The manager only
 //! starts and wakes reconcilers. During a drain, partial refreshes select the next pods between full refreshes
-//! (decision 0016).
+//! (decision 0016). The reconcilers share their reads, and a waiting run skips its steps (decision 0013).
 
 mod cached_facts;
 mod dns;
@@ -21,8 +21,11 @@ mod recorder;
 mod records;
 mod report_outboxes;
 mod reporter;
+mod run_reads;
 mod state_writer;
 mod triggers;
+mod turns;
+mod waiting;
 mod watch;
 mod write_pace;
 

@@ -11,9 +11,11 @@ mod expected;
 pub mod installation;
 mod list;
 mod reader;
+mod shared;
 mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -22,7 +24,9 @@ use futures_util::future::BoxFuture;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::log_pod::{LogPod, Logs};
-use maint_core::facts::{Facts, KuredPod, ListVisitor, Listed, LiveRead, Observation, Pod, Source, SourceSpec};
+use maint_core::facts::{
+    Facts, KuredPod, ListVisitor, Listed, LiveRead, Namespaces, Node, Observation, Pod, Source, SourceSpec,
+};
 use maint_core::gates::follow_up;
 use maint_core::matrix::{Matrix, Probe};
 use maint_core::state::QueryResults;
@@ -39,6 +43,7 @@ pub(crate) use api_servers::{READYZ_LIMIT, readyz, recheck_server};
 pub use api_servers::{ServerClient, check_servers};
 pub use expected::{ExpectedServer, Origin, expected};
 pub use reader::{KubeReader, PAGE_LIMIT};
+pub use shared::{Freshness, Mark, SharedReads, Sharing};
 
 /// Number of sources read concurrently.
 const CONCURRENT_SOURCES: usize = 8;
@@ -86,24 +91,39 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         self.prober.first_probe_in()
     }
 
+    /// Reads one list.
+    async fn list<T: Source>(&self, request: list::ListRequest<'_>, sharing: Option<&Sharing<'_>>) -> Listed<T> {
+        let list::ListRequest { spec, filter } = request;
+        let node = filter.target.filter(|_| spec.namespaces == Namespaces::OnTarget);
+        let selection = node.map(|node| (String::new(), node.to_owned())).into_iter().collect();
+        let read = Box::pin(list::read(&self.reader, &self.clock, &self.settings, request));
+        shared::list(sharing, &self.reader, (spec, selection), read).await
+    }
+
     /// Reads `sources` into the facts and leaves the other facts unchanged.
-    async fn lists(&self, sources: &BTreeSet<SourceId>, filter: NodeFilter<'_>, facts: &mut Facts) {
+    async fn lists(
+        &self,
+        sources: &BTreeSet<SourceId>,
+        filter: NodeFilter<'_>,
+        sharing: Option<&Sharing<'_>>,
+        facts: &mut Facts,
+    ) {
         let permits = Semaphore::new(CONCURRENT_SOURCES);
-        let mut lists = Lists { observer: self, sources, filter, permits: &permits, reads: Vec::new() };
+        let mut lists = Lists { observer: self, sources, filter, sharing, permits: &permits, reads: Vec::new() };
         facts.visit_lists(&mut lists);
         join_in_order(lists.reads).await;
     }
 
     /// Reads the lists whose selectors depend on other facts.
-    async fn follow_up(&self, sources: &BTreeSet<SourceId>, facts: &mut Facts) {
+    async fn follow_up(&self, sources: &BTreeSet<SourceId>, sharing: Option<&Sharing<'_>>, facts: &mut Facts) {
         let selected = sources.iter().map(|id| (*id, follow_up::selections(*id, facts, &self.settings))).collect();
-        let mut lists = FollowUps { reader: &self.reader, clock: &self.clock, selected, reads: Vec::new() };
+        let mut lists = FollowUps { reader: &self.reader, clock: &self.clock, sharing, selected, reads: Vec::new() };
         facts.visit_lists(&mut lists);
         join_in_order(lists.reads).await;
     }
 
     /// Checks the expected API servers, and sweeps the matrix if requested.
-    async fn probe(&self, wanted: &Wanted, facts: &mut Facts) {
+    async fn probe(&self, wanted: &Wanted, sharing: Option<&Sharing<'_>>, facts: &mut Facts) {
         let at = self.clock.now();
         let expected = match expected(facts, &self.settings) {
             Ok(expected) => expected,
@@ -115,10 +135,19 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
                 return;
             }
         };
-        let checked = check_servers(&self.servers, &self.clock, expected).await;
+        let mut selection: Vec<list::Selected> =
+            expected.iter().map(|server| (server.name.clone(), server.address.clone().unwrap_or_default())).collect();
+        let check = Box::pin(async { (check_servers(&self.servers, &self.clock, expected).await, at) });
+        let (checked, at) = shared::probe(sharing, (SourceId::ApiServers, selection.clone()), check).await;
         if wanted.sources.contains(&SourceId::Matrix) {
-            let target = wanted.target.as_deref().filter(|_| !wanted.all_paths);
-            facts.matrix = self.sweep(&checked, target, facts).await;
+            let nodes = expected::node_names(facts);
+            let is_large = checked.len().saturating_mul(nodes.len()) > self.settings.matrix.full_matrix_limit;
+            let target = wanted.target.as_deref().filter(|_| is_large && !wanted.all_paths);
+            let columns = BuildHasherDefault::<DefaultHasher>::default().hash_one(&nodes);
+            selection.push((target.unwrap_or_default().to_owned(), columns.to_string()));
+            let sweep = Box::pin(self.sweep(&checked, &nodes, target, facts));
+            let matrix = shared::probe(sharing, (SourceId::Matrix, selection), sweep).await;
+            facts.matrix = matrix;
         }
         let value = checked.into_iter().map(|server| server.server).collect();
         facts.api_servers = Observation::Known { value, at };
@@ -128,12 +157,13 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
     async fn sweep(
         &self,
         servers: &[ServerClient<S::Client>],
+        nodes: &[String],
         target: Option<&str>,
         facts: &Facts,
     ) -> Observation<Matrix> {
-        let (settings, nodes) = (&self.settings.matrix, expected::node_names(facts));
+        let settings = &self.settings.matrix;
         if settings.probe == Probe::NodeProxy {
-            return self.prober.sweep(servers, &nodes, target, settings.full_matrix_limit).await;
+            return self.prober.sweep(servers, nodes, target, settings.full_matrix_limit).await;
         }
         let namespace = [(settings.pod_log_namespace.clone(), String::new())];
         let pods = list::read_selected(&self.reader, &self.clock, &LogPod::SPEC, &namespace).await;
@@ -141,23 +171,21 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             return Observation::Failed { kind, detail: format!("probe pod-log: {detail}"), at };
         }
         let logs = Logs::choose(&settings.pod_log_namespace, &pods, &facts.nodes);
-        self.prober.sweep_with_logs(Some(&logs), servers, &nodes, target, settings.full_matrix_limit).await
+        self.prober.sweep_with_logs(Some(&logs), servers, nodes, target, settings.full_matrix_limit).await
     }
-}
 
-impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
-    async fn observe(&self, wanted: &Wanted) -> Facts {
+    async fn read(&self, wanted: &Wanted, sharing: Option<&Sharing<'_>>) -> Facts {
         // Custom gates go first, so that a slow external server does not age the cluster facts.
         let mut facts = Facts { custom: Box::pin(self.custom(wanted)).await, ..Facts::default() };
         let mut sources = wanted.with_dependencies();
         if wanted.needs_probes() {
             let started = self.clock.instant();
             let first = Wanted::PROBE_SOURCES.iter().copied().collect();
-            self.lists(&first, NodeFilter::default(), &mut facts).await;
-            Box::pin(self.probe(wanted, &mut facts)).await;
+            self.lists(&first, NodeFilter::default(), sharing, &mut facts).await;
+            Box::pin(self.probe(wanted, sharing, &mut facts)).await;
             if self.clock.instant().duration_since(started) > Duration::from_secs(LONG_SWEEP_SECONDS) {
                 facts.custom = Box::pin(self.custom(wanted)).await;
-                Box::pin(self.probe(&Wanted::default(), &mut facts)).await;
+                Box::pin(self.probe(&Wanted::default(), sharing, &mut facts)).await;
             }
             if self.clock.instant().duration_since(started) <= Duration::from_secs(REUSE_SECONDS) {
                 sources.retain(|source| !first.contains(source));
@@ -180,25 +208,40 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         let of_network = sources.remove(&SourceId::NetworkAgentPods);
         let cnpg = sources.remove(&SourceId::CnpgPods);
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: false };
-        self.lists(&sources, filter, &mut facts).await;
+        self.lists(&sources, filter, sharing, &mut facts).await;
+        let via = (&self.reader, &self.clock, sharing);
         if of_kured {
             let selectors = kured::pod_selectors(&facts.daemon_sets);
             let spec = &KuredPod::SPEC;
-            facts.kured_pods =
-                agents::read(&self.reader, &self.clock, spec, selectors, |pod: &KuredPod| &pod.metadata).await;
+            facts.kured_pods = agents::read(via, spec, selectors, |pod: &KuredPod| &pod.metadata).await;
         }
         if of_network {
             let selectors = network::pod_selectors(&facts.daemon_sets);
             let spec = &Pod::NETWORK_AGENTS;
-            facts.network_agent_pods =
-                agents::read(&self.reader, &self.clock, spec, selectors, |pod: &Pod| &pod.metadata).await;
+            facts.network_agent_pods = agents::read(via, spec, selectors, |pod: &Pod| &pod.metadata).await;
         }
         // List CloudNativePG pods only if a CloudNativePG cluster exists.
         if cnpg && facts.cnpg_clusters.known().is_some_and(|clusters| !clusters.is_empty()) {
-            let row = list::ListRequest { spec: &Pod::CNPG, filter };
-            facts.cnpg_pods = list::read(&self.reader, &self.clock, &self.settings, row).await;
+            facts.cnpg_pods = self.list(list::ListRequest { spec: &Pod::CNPG, filter }, sharing).await;
         }
-        Box::pin(self.follow_up(&sources, &mut facts)).await;
+        Box::pin(self.follow_up(&sources, sharing, &mut facts)).await;
+        facts
+    }
+}
+
+impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
+    async fn observe(&self, wanted: &Wanted) -> Facts {
+        self.read(wanted, None).await
+    }
+
+    async fn observe_shared(&self, wanted: &Wanted, sharing: &Sharing<'_>) -> Facts {
+        let mut facts = self.read(wanted, Some(sharing)).await;
+        // The target's cordon, boot ID and resourceVersion must be from this step.
+        if let Some(node) = wanted.target.as_deref().filter(|_| sharing.has_reused(SourceId::Nodes)) {
+            let filter = NodeFilter { target: Some(node), this_node_only: true };
+            let nodes = self.list(list::ListRequest { spec: &Node::SPEC, filter }, None).await;
+            facts.overlay(Facts { nodes, ..Facts::default() }, node);
+        }
         facts
     }
 
@@ -216,8 +259,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         }
         let mut facts = Facts::default();
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: true };
-        self.lists(&wanted.sources, filter, &mut facts).await;
-        self.follow_up(&wanted.sources, &mut facts).await;
+        self.lists(&wanted.sources, filter, None, &mut facts).await;
+        self.follow_up(&wanted.sources, None, &mut facts).await;
         facts
     }
 }
@@ -248,6 +291,7 @@ struct Lists<'a, R, S, F> {
     observer: &'a Observer<R, S, F>,
     sources: &'a BTreeSet<SourceId>,
     filter: NodeFilter<'a>,
+    sharing: Option<&'a Sharing<'a>>,
     permits: &'a Semaphore,
     reads: Vec<BoxFuture<'a, ()>>,
 }
@@ -257,13 +301,11 @@ impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F>
         if live != LiveRead::Direct || !self.sources.contains(&spec.id) {
             return;
         }
-        let Self { observer, filter, permits, .. } = *self;
+        let Self { observer, filter, sharing, permits, .. } = *self;
         self.reads.push(Box::pin(async move {
             // The semaphore is never closed. The source would be read even without a permit.
             let _permit = permits.acquire().await.ok();
-            *into =
-                list::read(&observer.reader, &observer.clock, &observer.settings, list::ListRequest { spec, filter })
-                    .await;
+            *into = observer.list(list::ListRequest { spec, filter }, sharing).await;
         }));
     }
 }
@@ -272,6 +314,7 @@ impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F>
 struct FollowUps<'a, R> {
     reader: &'a R,
     clock: &'a Clock,
+    sharing: Option<&'a Sharing<'a>>,
     /// The namespaces and label selectors to list for each source.
     selected: BTreeMap<SourceId, Vec<(String, String)>>,
     reads: Vec<BoxFuture<'a, ()>>,
@@ -279,10 +322,13 @@ struct FollowUps<'a, R> {
 
 impl<'a, R: Reader> ListVisitor<'a> for FollowUps<'a, R> {
     fn visit<T: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, into: &'a mut Listed<T>) {
-        let Self { reader, clock, .. } = *self;
+        let Self { reader, clock, sharing, .. } = *self;
         let selected = self.selected.remove(&spec.id).unwrap_or_default();
         if live == LiveRead::FollowUp && !selected.is_empty() {
-            self.reads.push(Box::pin(async move { *into = list::read_selected(reader, clock, spec, &selected).await }));
+            self.reads.push(Box::pin(async move {
+                let read = Box::pin(list::read_selected(reader, clock, spec, &selected));
+                *into = shared::list(sharing, reader, (spec, selected.clone()), read).await;
+            }));
         }
     }
 }

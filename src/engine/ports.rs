@@ -14,6 +14,7 @@ use maint_core::facts::{Facts, FailureKind, Item, Source, SourceSpec};
 use maint_core::matrix::classify::ProbeResult;
 
 use crate::client::ClientError;
+use crate::observe::Sharing;
 use crate::runtime::Clock;
 
 /// Selects what an observation reads.
@@ -61,6 +62,11 @@ pub trait Observe: Send + Sync {
     /// Reads the most recent state of the wanted sources.
     fn observe(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send;
 
+    /// Like [`Observe::observe`], but may use the reads of other steps that `sharing` accepts.
+    fn observe_shared(&self, wanted: &Wanted, _sharing: &Sharing<'_>) -> impl Future<Output = Facts> + Send {
+        self.observe(wanted)
+    }
+
     /// Like [`Observe::observe`], but may read only the target node instead of all nodes. This keeps frequent checks
     /// cheap in large clusters.
     fn observe_around(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send {
@@ -75,6 +81,11 @@ pub trait Reader: Send + Sync {
         &self,
         request: &PageRequest<'_>,
     ) -> impl Future<Output = Result<Page<S>, ReadError>> + Send;
+
+    /// Returns the API groups that the server lists, or `None` if they are unknown.
+    fn api_groups(&self) -> impl Future<Output = Option<BTreeSet<String>>> + Send {
+        std::future::ready(None)
+    }
 }
 
 /// A request for one page of a list.
@@ -153,7 +164,7 @@ impl ReadError {
 }
 
 /// Sends matrix probes to one API server.
-pub trait Probes: Clone + Send + Sync {
+pub trait Probes: Clone + Send + Sync + 'static {
     /// Sends the request and waits for the response until the request's timeout.
     fn probe(&self, clock: &Clock, request: ProbeRequest<'_>) -> impl Future<Output = ProbeReply> + Send;
 }

@@ -91,9 +91,24 @@ impl Step {
     }
 }
 
+/// A read through the typed transport, which adds no step.
+#[derive(Debug, Clone)]
+pub struct Read {
+    /// When it occurred.
+    pub at: Timestamp,
+    /// The client name.
+    pub client: String,
+    /// The resource of a list, `selected` for a list of one object or node, `watch`, a probe, or a path.
+    pub what: String,
+    /// HTTP code.
+    pub code: u16,
+}
+
 /// The log of a simulation.
 #[derive(Debug)]
 pub struct Trace {
+    /// The typed reads, once a test has set this to count them.
+    pub reads: Option<Vec<Read>>,
     hash: u64,
     number: u64,
     keep: bool,
@@ -102,7 +117,7 @@ pub struct Trace {
 
 impl Default for Trace {
     fn default() -> Self {
-        Self { hash: FNV_OFFSET, number: 0, keep: true, steps: Vec::new() }
+        Self { reads: None, hash: FNV_OFFSET, number: 0, keep: true, steps: Vec::new() }
     }
 }
 

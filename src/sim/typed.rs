@@ -32,6 +32,7 @@ pub use watches::TypedWatches;
 
 use crate::apiserver::http::{Cluster, Inner};
 use crate::apiserver::link::{ServerCall, ServerLink};
+use crate::trace::Read;
 
 /// A client's API endpoints. As with the real client, the one that responded last is used.
 #[derive(Clone)]
@@ -87,4 +88,7 @@ fn trace_read(inner: &mut Inner, passage: &ServerLink<'_>, what: &str, code: u16
     let state = inner.store.revision().to_be_bytes();
     let time = at.as_nanosecond().to_be_bytes();
     inner.trace.note(&[passage.client.as_bytes(), what.as_bytes(), &state, &code.to_be_bytes(), &time]);
+    if let Some(reads) = &mut inner.trace.reads {
+        reads.push(Read { at, client: passage.client.to_owned(), what: what.to_owned(), code });
+    }
 }

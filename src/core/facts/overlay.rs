@@ -18,8 +18,10 @@ fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
     };
     match (known, newer) {
         (Observation::Known { value: known, .. }, Observation::Known { value: newer, .. }) => {
+            // The order of the nodes shows in findings.
+            let at = known.iter().position(is_it).unwrap_or(known.len());
             known.retain(|item| !is_it(item));
-            known.extend(newer.into_iter().filter(is_it));
+            known.splice(at..at, newer.into_iter().filter(is_it));
         }
         // A single node cannot stand in for an unknown list.
         (_, Observation::Known { .. }) => {}
@@ -95,10 +97,10 @@ mod tests {
                 "changed",
                 before(),
                 listed(vec![node("n1", true)], 5),
-                listed(vec![node("n2", false), node("n1", true)], 0),
+                listed(vec![node("n1", true), node("n2", false)], 0),
             ),
             ("gone", before(), listed(vec![], 5), listed(vec![node("n2", false)], 0)),
-            ("malformed", before(), listed(vec![malformed()], 5), listed(vec![node("n2", false), malformed()], 0)),
+            ("malformed", before(), listed(vec![malformed()], 5), listed(vec![malformed(), node("n2", false)], 0)),
             (
                 "valid again",
                 listed(vec![malformed()], 0),
@@ -109,7 +111,7 @@ mod tests {
                 "others with it",
                 before(),
                 listed(vec![node("n1", true), node("n2", true)], 5),
-                listed(vec![node("n2", false), node("n1", true)], 0),
+                listed(vec![node("n1", true), node("n2", false)], 0),
             ),
             ("not read", before(), failed(), failed()),
             ("the others are not known", failed(), listed(vec![node("n1", true)], 5), failed()),

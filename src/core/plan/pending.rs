@@ -173,19 +173,25 @@ fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
 /// Schedules the next evaluation of a blocked request. A manual request is cancelled after the start timeout, so that
 /// its node does not reboot hours after the operator stopped waiting.
 fn wait_or_time_out(run: &mut Run<'_>, why: &str) {
-    let spec = &run.input.record.spec;
-    let limit = spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds);
-    // An unparsable start time counts as timed out.
-    let started = run.status.step_started_at.as_ref().and_then(Time::instant);
-    let late = started.is_none_or(|started| run.input.now >= after(started, limit));
     match run.trigger() {
-        Trigger::Manual if late => {
-            let text = format!("could not start within {}: {why}", crate::text::duration(limit));
+        Trigger::Manual if has_timed_out(run) => {
+            let text = format!("could not start within {}: {why}", crate::text::duration(start_timeout(run)));
             run.end(Phase::Cancelled, Outcome::StartTimeout.as_str(), text);
         }
         Trigger::Manual => run.requeue_in(POLL_SECONDS),
         Trigger::Unattended => schedule_by_window(run, why),
     }
+}
+
+fn start_timeout(run: &Run<'_>) -> i64 {
+    run.input.record.spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds)
+}
+
+/// Whether a manual request has waited for its start timeout. An unparsable start time counts as timed out.
+pub(super) fn has_timed_out(run: &Run<'_>) -> bool {
+    let started = run.status.step_started_at.as_ref().and_then(Time::instant);
+    run.trigger() == Trigger::Manual
+        && started.is_none_or(|started| run.input.now >= after(started, start_timeout(run)))
 }
 
 /// The window in which an unattended run starts. `None` for a manual run or an overridden window.

@@ -47,7 +47,9 @@ pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> Req
 /// The sources to read before calling [`super::step`]. `awaits` comes from the previous step.
 pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
     let phase = record.phase();
-    let mut sources = moment_of(phase).map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
+    // No gate is evaluated while the node is down.
+    let moment = moment_of(phase).filter(|_| phase != Phase::Returning);
+    let mut sources = moment.map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
     // Every phase checks cordons, boot IDs and the halt.
     sources.extend([SourceId::Nodes, SourceId::ConfigMaps]);
     if phase == Phase::Pending {
@@ -119,12 +121,6 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
     if matches!(phase, Phase::Verifying | Phase::Held) {
         // The notification about a broken path counts the volumes that cannot rebuild.
         sources.insert(SourceId::LonghornVolumes);
-    }
-    if matches!(phase, Phase::Returning) {
-        // The node is down, so probes would only time out.
-        sources.remove(&SourceId::Matrix);
-        sources.remove(&SourceId::ApiServers);
-        sources.remove(&SourceId::CustomAtVerify);
     }
     RequiredFacts { sources, node: record.spec.node_name.clone() }
 }

@@ -35,7 +35,10 @@ pub(super) fn step(run: &mut Run<'_>) {
         let (outcome, why) = timeout_outcome(run, node);
         return run.hold(outcome.as_str(), Severity::Critical, why);
     }
-    run.requeue_in(FAST_POLL_SECONDS);
+    // Watches report the node, kured's lock and the Maintenance, but not the action pod.
+    if run.action() == Ok(Action::Pod) && Run::is_ready(node) {
+        run.requeue_in(FAST_POLL_SECONDS);
+    }
 }
 
 /// Whether the node is Ready after the reboot or action that the scope requires.

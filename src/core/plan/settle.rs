@@ -96,7 +96,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
     let since = run.status.green_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
     run.status.green_since = Some(Time::from(since));
     if run.input.now < after(since, run.settings().settle_for_seconds) {
-        return run.requeue_in(POLL_SECONDS.min(run.settings().settle_for_seconds.max(1)));
+        return run.requeue_in_soak();
     }
     if held::hold_if_node_on_hold(run, node, "verified and settled") {
         return;

@@ -21,6 +21,7 @@ mod notifications;
 mod placement;
 mod properties;
 mod queue;
+mod reads;
 mod recovery;
 mod released;
 mod requests;

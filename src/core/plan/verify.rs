@@ -149,7 +149,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
         }
     }
     if run.status.green_sweeps < needed {
-        return run.requeue_in(run.settings().sweep_interval_seconds.clamp(1, POLL_SECONDS));
+        return run.requeue_in_soak();
     }
     incidents::record_servers(run);
     if held::hold_if_node_on_hold(run, node, "verified") {

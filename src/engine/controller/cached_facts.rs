@@ -19,7 +19,7 @@ const FULL_REFRESH_INTERVAL: SignedDuration = SignedDuration::from_secs(10);
 pub(super) struct CachedFacts {
     /// The facts, updated by later partial refreshes.
     pub(super) facts: Facts,
-    /// When the gates were evaluated.
+    /// When the gates were evaluated, or when their facts were read for an earlier step.
     pub(super) at: Instant,
     /// When the next full refresh is due.
     pub(super) refresh_at: Timestamp,
@@ -30,11 +30,19 @@ pub(super) struct CachedFacts {
 }
 
 impl CachedFacts {
-    /// Caches the facts that `step` was just decided on. Returns `None` if the gates did not pass.
-    pub(super) fn of(facts: Facts, record: &Maintenance, step: &Step, clock: &Clock) -> Option<Self> {
+    /// Caches the facts that `step` was just decided on. Returns `None` if the gates did not pass. `reused` is the
+    /// start of the oldest read that came from an earlier step.
+    pub(super) fn of(
+        facts: Facts,
+        reused: Option<Instant>,
+        record: &Maintenance,
+        step: &Step,
+        clock: &Clock,
+    ) -> Option<Self> {
         let awaits = step.awaits.clone()?;
         let refresh_at = clock.now().saturating_add(FULL_REFRESH_INTERVAL).unwrap_or(Timestamp::MAX);
-        Some(Self { facts, at: clock.instant(), refresh_at, awaits, generation: record.metadata.generation })
+        let at = reused.unwrap_or_else(|| clock.instant());
+        Some(Self { facts, at, refresh_at, awaits, generation: record.metadata.generation })
     }
 
     /// Whether the cache is recent enough and the Maintenance is unchanged.

@@ -8,7 +8,7 @@ use maint_core::api::names;
 use maint_core::api::record::Maintenance;
 use maint_core::config::Settings;
 use maint_core::plan::{self, LeaderPlacement};
-use tokio::sync::{Mutex, Notify, mpsc};
+use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tracing::Instrument as _;
 
@@ -18,7 +18,9 @@ use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
 use super::recorder::{Recorder, Sinks};
 use super::records::Records;
+use super::run_reads::RunReads;
 use super::triggers::RequeueTriggers;
+use super::turns::Turns;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch};
 use super::{Ports, Reconciler, ReconcilerEnd};
 use crate::execute::Fenced;
@@ -66,12 +68,6 @@ pub struct Controller<O, F, R> {
     pub sinks: Sinks,
 }
 
-/// The reconcilers that a watch event wakes.
-enum WakeTarget {
-    Record(String),
-    All,
-}
-
 struct RunningReconciler {
     wake: Arc<Notify>,
     handle: JoinHandle<Option<ReconcilerEnd>>,
@@ -88,10 +84,10 @@ where
     pub async fn run(self) -> ControllerEnd {
         let lost = self.guard.child_token();
         let stopping = self.env.tasks.stopping();
-        let (start, finished_signal) = (Arc::new(Mutex::new(())), Arc::new(Notify::new()));
+        let (turns, finished_signal) = (Arc::new(Turns::default()), Arc::new(Notify::new()));
         let mut running: BTreeMap<String, RunningReconciler> = BTreeMap::new();
-        let (changed, mut changes) = mpsc::channel::<WakeTarget>(256);
-        let watching = [self.watch_records(changed.clone()), self.watch_locks(changed.clone())];
+        let (changed, mut changes) = mpsc::channel::<String>(256);
+        let watching = [self.watch_records(changed), self.watch_locks(Arc::clone(&turns))];
         let (mut include_finished, mut is_first) = (true, true);
         let ended = loop {
             include_finished |= self.dispatcher.delivery.has_room_again();
@@ -107,7 +103,7 @@ where
                     if std::mem::take(&mut is_first) {
                         self.sinks.metrics.update_runs(|runs| runs.restore(&records));
                     }
-                    self.start_reconcilers(&records, &mut running, &start, &finished_signal);
+                    self.start_reconcilers(&records, &mut running, &turns, &finished_signal);
                     RESYNC_INTERVAL
                 }
                 Err(error) => {
@@ -118,19 +114,13 @@ where
             if let Some(ended) = reap(&mut running).await {
                 break ended;
             }
+            turns.prune(self.env.clock.instant());
             tokio::select! {
                 biased;
                 () = lost.cancelled() => break ControllerEnd::LeaseLost,
                 () = stopping.cancelled() => break ControllerEnd::Stopped,
-                Some(target) = changes.recv() => {
-                    let all = running.iter().filter(|(name, _)| match &target {
-                        WakeTarget::Record(changed) => *name == changed,
-                        WakeTarget::All => true,
-                    });
-                    all.for_each(|(_, known)| known.wake.notify_one());
-                }
-                // Runs that waited for the finished run are reconciled immediately.
-                () = finished_signal.notified() => running.values().for_each(|known| known.wake.notify_one()),
+                () = wake_until_unknown(&mut changes, &running) => {}
+                () = finished_signal.notified() => {}
                 () = tick(self.ticks.as_deref()) => running.values().for_each(|known| known.wake.notify_one()),
                 () = self.env.clock.sleep(wait) => {}
             }
@@ -153,7 +143,7 @@ where
         &self,
         records: &[Maintenance],
         running: &mut BTreeMap<String, RunningReconciler>,
-        start: &Arc<Mutex<()>>,
+        turns: &Arc<Turns>,
         finished_signal: &Arc<Notify>,
     ) {
         for record in records {
@@ -167,6 +157,7 @@ where
                 }
                 continue;
             }
+            turns.on_request();
             let (wake, evictions) = (Arc::new(Notify::new()), Evictions::default());
             let reconciler = Reconciler {
                 name: name.clone(),
@@ -175,8 +166,12 @@ where
                 clock: self.env.clock.clone(),
                 settings: Arc::clone(&self.settings),
                 wake: Arc::clone(&wake),
-                start_lock: Arc::clone(start),
-                finished: Arc::clone(finished_signal),
+                turns: Arc::clone(turns),
+                seen: turns.changes(),
+                reads: RunReads::default(),
+                is_pending: false,
+                waiting: None,
+                permit: None,
                 outbox: Outbox::new(Arc::clone(&self.dispatcher), name.clone(), Arc::clone(&wake)),
                 placement: self.placement.clone(),
                 recorder: Recorder::new(self.sinks.clone()),
@@ -188,11 +183,12 @@ where
                 awaits: None,
                 rejection: None,
             };
-            let finished_signal = Arc::clone(finished_signal);
+            let (turns, finished_signal) = (Arc::clone(turns), Arc::clone(finished_signal));
             let (node, term) = (&record.spec.node_name, self.guard.term().0);
             let span = tracing::info_span!(parent: None, "run", maintenance = name, node, term);
             let handle = self.env.tasks.spawn(async move {
                 let end = reconciler.run().instrument(span).await;
+                turns.on_end();
                 // Wake the manager, so that it removes this task or restarts it.
                 finished_signal.notify_one();
                 end
@@ -202,7 +198,7 @@ where
         }
     }
 
-    fn watch_records(&self, changed: mpsc::Sender<WakeTarget>) -> Option<JoinHandle<Option<()>>> {
+    fn watch_records(&self, changed: mpsc::Sender<String>) -> Option<JoinHandle<Option<()>>> {
         let watches = self.watches.clone()?;
         let clock = self.env.clock.clone();
         Some(self.env.tasks.spawn(async move {
@@ -213,7 +209,7 @@ where
                 let WatchEvent { name, revision: asked, mut annotations, .. } = record;
                 let seen = (asked, annotations.remove(names::ANNOTATION_ASKED));
                 // A full queue means that the manager is already awake. The next watch reports the name again.
-                if known.get(&name) != Some(&seen) && changed.try_send(WakeTarget::Record(name.clone())).is_ok() {
+                if known.get(&name) != Some(&seen) && changed.try_send(name.clone()).is_ok() {
                     known.insert(name, seen);
                 }
             })
@@ -223,7 +219,7 @@ where
 
     /// Wakes all reconcilers when any DaemonSet annotation changes, because the key of kured's lock is configurable.
     /// The sooner a lock is observed, the sooner `go` is withdrawn.
-    fn watch_locks(&self, changed: mpsc::Sender<WakeTarget>) -> Option<JoinHandle<Option<()>>> {
+    fn watch_locks(&self, turns: Arc<Turns>) -> Option<JoinHandle<Option<()>>> {
         let watches = self.watches.clone()?;
         let clock = self.env.clock.clone();
         Some(self.env.tasks.spawn(async move {
@@ -231,10 +227,10 @@ where
             watch(&*watches, &clock, &WatchTarget::DaemonSets, |set| {
                 let WatchEvent { name, annotations, .. } = set;
                 // The first event for a DaemonSet is not a change. The reconcilers read the initial state themselves.
-                let same = known.get(&name).is_none_or(|before| *before == annotations);
-                if same || changed.try_send(WakeTarget::All).is_ok() {
-                    known.insert(name, annotations);
+                if known.get(&name).is_some_and(|before| *before != annotations) {
+                    turns.on_lock_change();
                 }
+                known.insert(name, annotations);
             })
             .await;
         }))
@@ -251,15 +247,30 @@ where
                 let cordoned = node.unschedulable && !gone;
                 let seen = Some((uid, gone, asked, annotations, node));
                 if known != seen {
-                    known = seen;
+                    // The first event is not a change. The reconciler reads the initial state itself.
+                    let is_first = std::mem::replace(&mut known, seen).is_none();
                     if !cordoned {
                         evictions.withdraw();
                     }
-                    wake.notify_one();
+                    if !is_first {
+                        wake.notify_one();
+                    }
                 }
             })
             .await;
         }))
+    }
+}
+
+/// Wakes the reconcilers of changed Maintenances. Returns when one has no reconciler, which needs a list.
+async fn wake_until_unknown(changes: &mut mpsc::Receiver<String>, running: &BTreeMap<String, RunningReconciler>) {
+    let mut is_unknown = false;
+    while !is_unknown || !changes.is_empty() {
+        let Some(name) = changes.recv().await else { return std::future::pending().await };
+        match running.get(&name) {
+            Some(known) => known.wake.notify_one(),
+            None => is_unknown = true,
+        }
     }
 }
 

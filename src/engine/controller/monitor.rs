@@ -29,6 +29,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(15);
 const CONFLICT_DELAY: Duration = Duration::from_secs(5);
 /// Minimum interval between polls.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The longest delay of a poll after a run has changed. The delay doubles while many runs keep changing.
+const MAX_RUN_DELAY: Duration = Duration::from_secs(10);
 /// How long after a poll nodes may be marked as verified. The poll showed that there was no halt.
 const VERIFY_WITHIN: Duration = Duration::from_secs(5);
 
@@ -69,7 +71,7 @@ impl<O: Observe, F: Fenced, R: Records + RebootRequests> Monitor<O, F, R> {
     async fn poll_loop(&self, servers_changed: &Notify) {
         let (clock, mut memory, mut outboxes) =
             (&self.context.clock, MonitorState::default(), ReportOutboxes::default());
-        let mut housekeeping = Housekeeping::default();
+        let (mut housekeeping, mut run_delay) = (Housekeeping::default(), MIN_POLL_INTERVAL);
         loop {
             let wait = self.poll(&mut memory, &mut outboxes, &mut housekeeping).await.unwrap_or_else(|error| {
                 tracing::warn!(category = error.category(), %error, "failed to run post-checks and sweeps");
@@ -78,17 +80,22 @@ impl<O: Observe, F: Fenced, R: Records + RebootRequests> Monitor<O, F, R> {
                 memory.record_failed_poll(no_response.then(|| clock.now()))
             });
             let (soonest, mut next) = (clock.instant() + MIN_POLL_INTERVAL, clock.instant() + wait);
+            let (after_run, mut is_busy) = (clock.instant() + run_delay, false);
             loop {
                 tokio::select! {
                     biased;
                     () = clock.sleep_until(next) => break,
                     () = servers_changed.notified() => next = soonest,
-                    () = self.sinks.run_changed.notified() => next = soonest,
+                    () = self.sinks.run_changed.notified() => {
+                        is_busy |= clock.instant() < after_run;
+                        next = next.min(after_run);
+                    }
                     () = outboxes.wait_for_result() => if self.reports(&mut outboxes).await.is_err() {
                         next = next.min(clock.instant() + RETRY_DELAY);
                     },
                 }
             }
+            run_delay = if is_busy { MAX_RUN_DELAY.min(2 * run_delay) } else { MIN_POLL_INTERVAL };
         }
     }
 

@@ -11,8 +11,8 @@ use maint_core::config::Settings;
 use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
 use maint_core::facts::Facts;
 use maint_core::mutant;
-use maint_core::plan::{self, Effect, LeaderPlacement, Rejection, Step, StepInput};
-use tokio::sync::{Mutex, Notify};
+use maint_core::plan::{self, Effect, LeaderPlacement, ReadPolicy, Rejection, RequiredFacts, Step, StepInput};
+use tokio::sync::Notify;
 
 use super::cached_facts::CachedFacts;
 use super::dns::DnsWatch;
@@ -21,7 +21,10 @@ use super::outbox::Outbox;
 use super::pods::PodWatch;
 use super::recorder::Recorder;
 use super::records::Records;
+use super::run_reads::RunReads;
 use super::triggers::{Refresh, RequeueTriggers};
+use super::turns::{Changes, Turns};
+use super::waiting::{Check, Permit, Waiting};
 use super::write_pace::WritePace;
 use crate::execute::{Fenced, WriteError};
 use crate::leader::LeaseGuard;
@@ -72,11 +75,18 @@ pub struct Reconciler<O, F, R> {
     pub settings: Arc<Settings>,
     /// Notified when the Maintenance, its node or an operator command changes.
     pub wake: Arc<Notify>,
-    /// Held while a pending run evaluates its gates and starts, so that two runs never start from the same facts.
-    pub start_lock: Arc<Mutex<()>>,
-    /// Notified when the run finishes, which may be long before its notifications are delivered. Other runs may wait
-    /// for this.
-    pub finished: Arc<Notify>,
+    /// What the reconcilers share.
+    pub(super) turns: Arc<Turns>,
+    /// The changes of other runs that the last reconcile knew.
+    pub(super) seen: Changes,
+    /// Which shared reads the next step accepts.
+    pub(super) reads: RunReads,
+    /// Whether the run was pending when it was last read.
+    pub(super) is_pending: bool,
+    /// What the run waits for, while checks replace its steps.
+    pub(super) waiting: Option<Waiting>,
+    /// The start lock, between adding the finalizer and the start.
+    pub(super) permit: Option<Permit>,
     /// The run's pending notifications.
     pub outbox: Outbox,
     /// Where this pod runs, if known.
@@ -129,6 +139,10 @@ fn depends_on_stateful_set(step: &Step) -> bool {
     step.effects.iter().any(|effect| matches!(effect, Effect::Evict(evictions) if evictions.iter().any(of_set)))
 }
 
+fn wanted(RequiredFacts { sources, node }: RequiredFacts) -> Wanted {
+    Wanted { sources, target: Some(node), all_paths: false }
+}
+
 /// What the loop does after a reconcile.
 enum Requeue {
     End(ReconcilerEnd),
@@ -177,6 +191,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 }
                 Requeue::Retry => {
                     self.cached = None;
+                    self.reads.forget();
                     retry.next().unwrap_or(RETRY.1)
                 }
             };
@@ -188,6 +203,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             refresh = tokio::select! {
                 biased;
                 () = self.wake.notified() => Refresh::Full,
+                refresh = self.others_changed() => refresh,
                 refresh = triggered => refresh,
                 () = self.clock.sleep(wait) => Refresh::Partial,
             };
@@ -196,6 +212,16 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
 
     async fn reconcile(&mut self, refresh: Refresh, pace: &mut WritePace) -> Requeue {
         self.triggers.start_reconcile();
+        self.seen = self.turns.changes();
+        let mut permit = self.permit.take();
+        if let Some(waiting) = self.waiting.take().filter(|_| refresh == Refresh::Partial) {
+            match Box::pin(self.check(waiting)).await {
+                Check::Sleep(time) => {
+                    return Requeue::WaitUntil(self.clock.now().saturating_add(time).unwrap_or(jiff::Timestamp::MAX));
+                }
+                Check::Evaluate(granted) => permit = granted,
+            }
+        }
         self.evictions.start_refresh();
         let record = match self.ports.records.get(&self.name).await {
             Ok(Some(record)) => record,
@@ -214,17 +240,24 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         if record.status.as_ref().is_some_and(|status| status.term > term) {
             return Requeue::End(ReconcilerEnd::Superseded);
         }
-        let pending = record.phase() == Phase::Pending;
-        let start = Arc::clone(&self.start_lock);
-        let exclusive = pending;
-        mutant!(StartsOnOneView => let exclusive = false);
-        let _starting = if exclusive { Some(start.lock().await) } else { None };
+        self.is_pending = record.phase() == Phase::Pending;
+        if self.is_pending && permit.is_none() {
+            permit = Some(Box::pin(self.admit(&record)).await);
+        }
+        let may_start = permit.as_ref().is_some_and(|permit| permit.may_start);
         if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&record)) {
             // The Maintenance changed since the gates were evaluated, or they did not pass. Cancel the unsent
             // evictions.
             self.evictions.submit(&[], self.clock.instant(), &self.clock);
         }
-        let step = self.decide(refresh, &record, term).await;
+        let step = Box::pin(self.decide(refresh, &record)).await;
+        if self.reads.is_outdated(self.clock.now()) {
+            return Requeue::WaitUntil(self.clock.now());
+        }
+        if self.is_pending && !may_start && step.status.phase.get().is_ok_and(Phase::is_in_flight) {
+            // Two runs must never start from the same facts.
+            return Requeue::Retry;
+        }
         if step.awaits.is_none() {
             // Cancel them now, because the status write comes first and takes time.
             self.evictions.submit(&[], self.clock.instant(), &self.clock);
@@ -237,7 +270,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             }
         }
         let old = record.status.clone();
-        let record = match self.write(record, step.status.clone(), pace).await {
+        let record = match self.write(record, step.status.clone(), may_start, pace).await {
             Ok(record) => record,
             Err(requeue) => return requeue,
         };
@@ -252,6 +285,12 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             return Requeue::End(ReconcilerEnd::Done);
         }
         mutant!(WritesAllTheTime => return Requeue::WaitUntil(self.clock.now() + SignedDuration::from_millis(100)));
+        if step.effects == [Effect::AddFinalizer] {
+            self.permit = permit.filter(|permit| permit.is_next);
+        } else {
+            let interval = Duration::try_from(step.wake_at.duration_since(self.clock.now())).unwrap_or_default();
+            self.waiting = Waiting::after(record, &step, permit, (self.clock.instant(), interval));
+        }
         Requeue::WaitUntil(step.wake_at)
     }
 
@@ -304,6 +343,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 return Some(Requeue::Retry);
             }
             let result = self.ports.fenced.perform(&self.guard, record, effect).await;
+            self.reads.on_effect(effect, &self.turns);
             if let Some(pod) = effect.created_pod() {
                 self.count_rejection(pod, result.as_ref().err());
             }
@@ -326,30 +366,40 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     }
 
     /// Decides the next step, using a partial refresh where possible.
-    async fn decide(&mut self, refresh: Refresh, record: &Maintenance, term: i64) -> Step {
+    async fn decide(&mut self, refresh: Refresh, record: &Maintenance) -> Step {
         if refresh == Refresh::Partial
-            && let Some(step) = self.decide_from_cache(record, term).await
+            && let Some(step) = self.decide_from_cache(record).await
         {
             return step;
         }
-        let wanted = plan::required_facts(record, &self.settings, self.awaits.as_ref());
-        let wanted = Wanted { sources: wanted.sources, target: Some(wanted.node), all_paths: false };
-        let facts = self.ports.observe.observe(&wanted).await;
-        self.dns.tally().on_refresh(record, term, &facts, &self.settings, self.clock.now());
-        let step = self.step(record, &facts, term);
-        self.recorder.record_observation(&facts, &step, &self.settings, self.clock.now());
-        self.cached = CachedFacts::of(facts, record, &step, &self.clock);
+        let (turns, clock, term) = (Arc::clone(&self.turns), self.clock.clone(), self.guard.term().0);
+        let policy = ReadPolicy::of(record, &self.settings, clock.now());
+        let sharing = self.reads.start((&turns, &clock), record, policy, &self.settings.run).await;
+        if let Some(required) = plan::commit_facts(record, &self.settings) {
+            // After kured has taken its lock, the gates decide nothing and their probes can hang.
+            let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
+            let step = self.step(record, &facts);
+            if step.status.phase == Phase::Returning {
+                return step;
+            }
+        }
+        let required = plan::required_facts(record, &self.settings, self.awaits.as_ref());
+        let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
+        self.reads.on_facts(&facts, &self.name);
+        self.dns.tally().on_refresh(record, term, &facts, &self.settings, clock.now());
+        let step = self.step(record, &facts);
+        self.recorder.record_observation(&facts, &step, &self.settings, clock.now());
+        self.cached = CachedFacts::of(facts, sharing.oldest_read(), record, &step, &clock);
         step
     }
 
     /// Selects the next pods from a partial refresh, shortly after a full refresh whose gates passed. If the step would
     /// do more than that, it cancels the unsent evictions and returns `None` to request a full refresh.
-    async fn decide_from_cache(&mut self, record: &Maintenance, term: i64) -> Option<Step> {
+    async fn decide_from_cache(&mut self, record: &Maintenance) -> Option<Step> {
         let mut cached = self.cached.take().filter(|cached| cached.is_usable(record, self.clock.instant()))?;
-        let wanted = plan::required_drain_facts(record, &cached.awaits);
-        let wanted = Wanted { sources: wanted.sources, target: Some(wanted.node), all_paths: false };
+        let wanted = wanted(plan::required_drain_facts(record, &cached.awaits));
         cached.facts.overlay(self.ports.observe.observe_around(&wanted).await, &record.spec.node_name);
-        let mut step = self.step(record, &cached.facts, term);
+        let mut step = self.step(record, &cached.facts);
         match &step.awaits {
             Some(awaits)
                 if is_progress_only(record, &step)
@@ -367,14 +417,22 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         }
     }
 
-    fn step(&mut self, record: &Maintenance, facts: &Facts, term: i64) -> Step {
+    fn step(&mut self, record: &Maintenance, facts: &Facts) -> Step {
+        let mut step = self.with_input(record, facts, plan::step);
+        self.outbox.mark(&mut step.status.outbox);
+        self.awaits.clone_from(&step.awaits);
+        step
+    }
+
+    /// Calls a function of the plan with this run's input.
+    pub(super) fn with_input<T>(&self, record: &Maintenance, facts: &Facts, call: fn(&StepInput<'_>) -> T) -> T {
         let answers = self.evictions.answers();
         let dns = self.dns.tally().record();
-        let mut step = plan::step(&StepInput {
+        call(&StepInput {
             record,
             facts,
             settings: &self.settings,
-            term,
+            term: self.guard.term().0,
             answers: &answers,
             placement: self.placement.as_ref(),
             watched: self.pods.is_watching(),
@@ -382,10 +440,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             outage: self.guard.availability().outage,
             rejection: self.rejection.as_ref(),
             now: self.clock.now(),
-        });
-        self.outbox.mark(&mut step.status.outbox);
-        self.awaits.clone_from(&step.awaits);
-        step
+        })
     }
 
     /// Writes the status if it changed, at a limited rate, and submits new notifications.
@@ -393,6 +448,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         &mut self,
         record: Maintenance,
         status: MaintenanceStatus,
+        may_start: bool,
         pace: &mut WritePace,
     ) -> Result<Maintenance, Requeue> {
         let unchanged = record.status.as_ref() == Some(&status);
@@ -406,13 +462,11 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         if !delay.is_zero() {
             self.clock.sleep(delay).await;
         }
-        let before = record.phase();
-        match self.ports.fenced.write_status(&self.guard, &record, &status).await {
+        let result = self.ports.fenced.write_status(&self.guard, &record, &status).await;
+        self.turns.on_write(&record, &status, may_start);
+        match result {
             Ok(written) => {
                 pace.record(self.clock.instant());
-                if written.phase().is_terminal() && !before.is_terminal() {
-                    self.finished.notify_one();
-                }
                 self.outbox.track(Some(&written), self.clock.now());
                 Ok(written)
             }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use maint_core::facts::{FailureKind, Item, Listed, Metadata, Observation, PodSelector, Source, SourceSpec};
 
 use super::list::{self, Selected};
+use super::shared::{self, Sharing};
 use crate::ports::Reader;
 use crate::runtime::Clock;
 
 /// Lists the pods that match the selectors of their DaemonSets.
 pub(super) async fn read<S: Source>(
-    reader: &impl Reader,
-    clock: &Clock,
+    (reader, clock, sharing): (&impl Reader, &Clock, Option<&Sharing<'_>>),
     spec: &SourceSpec,
     selectors: Result<Vec<PodSelector>, (FailureKind, String)>,
     metadata: fn(&S) -> &Metadata,
@@ -20,7 +20,8 @@ pub(super) async fn read<S: Source>(
         Ok(selectors) => selectors.iter().map(|one| (one.namespace.clone(), one.text())).collect(),
         Err((kind, detail)) => return Observation::Failed { kind, detail, at: clock.now() },
     };
-    let mut listed = list::read_selected(reader, clock, spec, &selected).await;
+    let read = Box::pin(list::read_selected(reader, clock, spec, &selected));
+    let mut listed = shared::list(sharing, reader, (spec, selected.clone()), read).await;
     if let Observation::Known { value, .. } = &mut listed {
         // Two selectors may match the same pod.
         let mut seen = BTreeSet::new();

@@ -1,6 +1,7 @@
 //! Lists objects with raw requests through a kube client. kube's typed lists fail entirely on one malformed object, and
 //! its error type cannot distinguish a missing kind from an invalid response.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -43,6 +44,17 @@ impl KubeReader {
 }
 
 impl Reader for KubeReader {
+    async fn api_groups(&self) -> Option<BTreeSet<String>> {
+        let accept = [("accept", "application/json")];
+        match get(&self.client, &self.clock, "/apis", &accept, PAGE_LIMIT, PAGE_BYTES).await {
+            Exchange::Complete { head, body, truncated: false, .. } if head.status == 200 => {
+                let list: GroupList = serde_json::from_slice(&body).ok()?;
+                Some(list.groups.into_iter().map(|group| group.name).collect())
+            }
+            _ => None,
+        }
+    }
+
     async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
         let accept = [("accept", "application/json")];
         match get(&self.client, &self.clock, &path(request), &accept, PAGE_LIMIT, PAGE_BYTES).await {
@@ -93,6 +105,16 @@ fn path(request: &PageRequest<'_>) -> String {
 pub(super) fn escape(text: &str) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
+}
+
+#[derive(Deserialize)]
+struct GroupList {
+    groups: Vec<Group>,
+}
+
+#[derive(Deserialize)]
+struct Group {
+    name: String,
 }
 
 #[derive(Deserialize)]

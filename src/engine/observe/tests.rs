@@ -1,5 +1,6 @@
 //! Tests paginated lists, namespaces and full observations against in-memory readers and API servers.
 
+mod shared;
 mod sweeps;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -21,6 +22,10 @@ type ScriptedResponse = Option<Result<(Vec<Value>, Option<&'static str>), ReadEr
 struct Script {
     responses: Mutex<BTreeMap<String, VecDeque<ScriptedResponse>>>,
     requests: Mutex<Vec<String>>,
+    /// The response to API discovery.
+    groups: Mutex<Option<BTreeSet<String>>>,
+    /// How long a list takes.
+    delay: Duration,
 }
 
 impl Script {
@@ -35,6 +40,11 @@ impl Script {
 }
 
 impl Reader for Script {
+    async fn api_groups(&self) -> Option<BTreeSet<String>> {
+        self.requests.lock().expect("not poisoned").push("discovery".to_owned());
+        self.groups.lock().expect("not poisoned").clone()
+    }
+
     async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
         let key = format!("{} {}", request.spec.resource, request.namespace.unwrap_or("-"));
         let token = request.continue_token.unwrap_or("first");
@@ -44,6 +54,9 @@ impl Reader for Script {
             1 => queue.front().cloned().expect("one"),
             _ => queue.pop_front().expect("some"),
         });
+        if !self.delay.is_zero() {
+            Clock::real().sleep(self.delay).await;
+        }
         match response {
             None => Ok(Page { items: Vec::new(), continue_token: None }),
             Some(None) => std::future::pending().await,

@@ -7,6 +7,7 @@ mod drain_speed;
 mod drains;
 mod frozen;
 mod queries;
+mod request_counts;
 mod scenarios;
 mod seeds;
 mod transports;

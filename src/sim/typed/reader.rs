@@ -1,5 +1,6 @@
 //! Reads lists and decodes them to facts.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,10 @@ impl TypedReader {
 }
 
 impl Reader for TypedReader {
+    async fn api_groups(&self) -> Option<BTreeSet<String>> {
+        self.endpoints.clock.timeout(PAGE_LIMIT, self.endpoints.send(&Discovery)).await.ok()?.ok()?
+    }
+
     async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
         let list = List {
             spec: request.spec,
@@ -76,6 +81,30 @@ fn read_error(spec: &SourceSpec, refusal: &StatusError) -> ReadError {
     }
 }
 
+/// The list of API groups.
+struct Discovery;
+
+impl ServerCall for Discovery {
+    type Response = Option<BTreeSet<String>>;
+
+    fn is_mutating(&self) -> bool {
+        false
+    }
+
+    fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
+        trace_read(inner, passage, "groups", code, at);
+    }
+
+    fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> Self::Response {
+        trace_read(inner, passage, "groups", 200, at);
+        Some(inner.store.kinds().iter().map(|kind| kind.group.clone()).collect())
+    }
+
+    fn error_response(&self, _: StatusError) -> Self::Response {
+        None
+    }
+}
+
 /// A list of one kind.
 pub(super) struct List<'a> {
     /// The kind.
@@ -89,6 +118,12 @@ pub(super) struct List<'a> {
 }
 
 impl List<'_> {
+    /// The name in the trace: the resource, unless the list is limited to one object or one node.
+    fn name(&self) -> &str {
+        let value = ["metadata.name=", "spec.nodeName="].iter().find_map(|key| self.field_selector.strip_prefix(key));
+        if value.is_some_and(|value| !value.starts_with(',')) { "selected" } else { self.spec.resource }
+    }
+
     /// The equivalent HTTP request, for admission checks.
     fn request(&self) -> Request {
         let SourceSpec { group, version, resource, .. } = self.spec;
@@ -125,13 +160,13 @@ impl ServerCall for List<'_> {
     }
 
     fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
-        trace_read(inner, passage, self.spec.resource, code, at);
+        trace_read(inner, passage, self.name(), code, at);
     }
 
     fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> Self::Response {
         let response = self.respond(inner, passage, at);
         let code = response.as_ref().map_or_else(StatusError::code, |_| 200);
-        trace_read(inner, passage, self.spec.resource, code, at);
+        trace_read(inner, passage, self.name(), code, at);
         response
     }
 

@@ -120,14 +120,14 @@ impl ServerCall for OpenWatch {
     }
 
     fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
-        trace_read(inner, passage, self.resource().2, code, at);
+        trace_read(inner, passage, "watch", code, at);
     }
 
     fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> Self::Response {
         let stream = inner.servers.get(passage.server).map_or(0, |server| server.watch_epoch);
         let response = self.respond(inner).map(|request| (request, stream));
         let code = response.as_ref().map_or_else(StatusError::code, |_| 200);
-        trace_read(inner, passage, self.resource().2, code, at);
+        trace_read(inner, passage, "watch", code, at);
         response
     }
 

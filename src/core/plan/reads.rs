@@ -1,0 +1,136 @@
+//! How new the reads of a step must be. The leader shares reads between steps and runs within these limits
+//! (decision 0013).
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::required::{RequiredFacts, moment_of, required_facts};
+use super::run::{POLL_SECONDS, Run};
+use crate::api::record::{Maintenance, MaintenanceStatus};
+use crate::api::{Action, Moment, Phase, SourceId, Time, after};
+use crate::config::{RunSettings, Settings};
+use crate::facts::spec_of;
+
+/// Seconds between the steps of a soak, while every gate passes and the run waits for a sweep or for its end.
+const SOAK_POLL_SECONDS: i64 = 15;
+
+/// The sources that every other step of a soak may reuse: configuration, and the matrix, which has its own interval.
+const LASTING: &[SourceId] = &[
+    SourceId::Matrix,
+    SourceId::Services,
+    SourceId::Deployments,
+    SourceId::StatefulSets,
+    SourceId::ReplicaSets,
+    SourceId::HorizontalPodAutoscalers,
+    SourceId::PodDisruptionBudgets,
+    SourceId::ValidatingWebhooks,
+    SourceId::MutatingWebhooks,
+    SourceId::WebhookServices,
+    SourceId::Namespaces,
+    SourceId::PersistentVolumes,
+    SourceId::LonghornSettings,
+    SourceId::CiliumConfig,
+    SourceId::ActionPods,
+    SourceId::MaintenanceReports,
+];
+
+/// A part of a run whose steps may use the same reads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Stage {
+    /// From the request to the end of the drain. A start ends the use of all earlier reads.
+    Preparing,
+    /// The node is down, and no gate is evaluated.
+    Returning,
+    /// The gates of one moment, after one return of the node.
+    Checking(Moment, Option<Time>),
+    /// The hand-over, a rollback or the cleanup. No step uses the reads of an earlier one.
+    EveryStep,
+}
+
+/// The limits on the reads of one step. The target's Node is always read for the step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReadPolicy {
+    stage: Stage,
+    /// When the next sweep counts or the soak ends, and whether that time has come.
+    due: Option<(Timestamp, bool)>,
+    /// The sources whose read must start after the step does.
+    pub fresh: BTreeSet<SourceId>,
+    /// The sources that may come from the previous step.
+    pub lasting: &'static [SourceId],
+}
+
+impl ReadPolicy {
+    /// The limits for the next step of a run.
+    pub fn of(record: &Maintenance, settings: &Settings, now: Timestamp) -> Self {
+        let (phase, status) = (record.phase(), record.status.as_ref());
+        let stage = match moment_of(phase) {
+            _ if phase == Phase::Returning => Stage::Returning,
+            Some(Moment::Start | Moment::Cordoned) => Stage::Preparing,
+            Some(Moment::Handover) | None => Stage::EveryStep,
+            Some(moment) => Stage::Checking(moment, status.and_then(|status| status.returned_at.clone())),
+        };
+        // The halt is in a ConfigMap.
+        let mut fresh = BTreeSet::from([SourceId::ConfigMaps, SourceId::TargetPods]);
+        if phase == Phase::Draining {
+            // Everything that makes one eviction safe is read for it.
+            fresh.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets, SourceId::ReplicaPods]);
+            let is_storage = |id: &SourceId| spec_of(*id).is_some_and(|spec| spec.group == "longhorn.io");
+            fresh.extend(super::storage::sources(settings).filter(is_storage));
+        }
+        let due = status.and_then(|status| soak_due(status, &settings.run)).map(|due| (due, now >= due));
+        Self { stage, due, fresh, lasting: if matches!(due, Some((_, false))) { LASTING } else { &[] } }
+    }
+
+    /// Whether all reads must start after this step does. `previous` is the policy of the run's previous step.
+    pub fn needs_new_reads(&self, previous: Option<&Self>) -> bool {
+        let Some(previous) = previous else { return true };
+        let became_due = matches!(self.due, Some((_, true))) && self.due != previous.due;
+        match self.stage {
+            Stage::EveryStep => true,
+            Stage::Returning => false,
+            Stage::Preparing | Stage::Checking(..) => self.stage != previous.stage || became_due,
+        }
+    }
+
+    /// Whether a sweep or the end of the soak became due during the step, whose reads are then too old to decide it.
+    pub fn is_outdated(&self, now: Timestamp) -> bool {
+        self.due.is_some_and(|(due, was_due)| !was_due && now >= due)
+    }
+}
+
+/// While every gate passes: when the next sweep counts, or the cluster has settled.
+fn soak_due(status: &MaintenanceStatus, settings: &RunSettings) -> Option<Timestamp> {
+    let (since, seconds) = match status.phase.get().ok()? {
+        Phase::Verifying if status.green_sweeps < settings.sweeps => {
+            (&status.last_sweep, settings.sweep_interval_seconds)
+        }
+        Phase::Settling => (&status.green_since, settings.settle_for_seconds),
+        _ => return None,
+    };
+    Some(after(since.as_ref()?.instant()?, seconds))
+}
+
+/// The facts that show a commit by kured's lock, if kured has a grant. They are a small part of the hand-over's facts.
+pub fn commit_facts(record: &Maintenance, settings: &Settings) -> Option<RequiredFacts> {
+    let is_granted = record.phase() == Phase::Acting && record.spec.action == Action::Kured;
+    let status = record.status.as_ref().filter(|status| is_granted && status.intent.is_some())?;
+    let mut returning = record.clone();
+    returning.status = Some(MaintenanceStatus { phase: Phase::Returning.into(), ..status.clone() });
+    Some(required_facts(&returning, settings, None))
+}
+
+impl Run<'_> {
+    /// Schedules the next step of a soak, so that one falls exactly on the time at which it is due.
+    pub(super) fn requeue_in_soak(&mut self) {
+        let now = self.input.now;
+        let Some(due) = soak_due(&self.status, self.settings()).filter(|due| *due > now) else {
+            return self.requeue_in(self.settings().sweep_interval_seconds.clamp(1, POLL_SECONDS));
+        };
+        // A timer can fire a little early, which must not add a step.
+        let left = due.duration_since(now).saturating_sub(SignedDuration::from_secs(1)).as_secs();
+        let next = after(due, -(left / SOAK_POLL_SECONDS * SOAK_POLL_SECONDS));
+        let is_default = self.wake_at == after(now, POLL_SECONDS);
+        self.wake_at = if is_default { next } else { self.wake_at.min(next) };
+    }
+}

@@ -1,0 +1,99 @@
+//! Checks from a few sources whether a run must keep waiting, which saves a full step (decision 0013).
+//!
+//! A check can only postpone a step. Whatever a run does next is decided by [`super::step`] on all of its facts.
+
+use std::collections::BTreeSet;
+
+use super::run::Run;
+use super::{StepInput, pending, queue};
+use crate::api::record::Maintenance;
+use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Status};
+use crate::facts::Item;
+use crate::gates::{self, GateSpec};
+
+/// The gates that decide whose turn it is, as opposed to whether a node is fit to go down.
+const TURN_GATES: [GateId; 3] = [GateId::Control, GateId::Exclusive, GateId::Window];
+
+/// Why it is not a request's turn.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TurnWait {
+    /// The reasons of the blocking [`TURN_GATES`].
+    reasons: Vec<Reason>,
+    /// The runs in flight, and whether each is held.
+    runs: Vec<(String, bool)>,
+    queue: Option<String>,
+    /// The number of pending requests.
+    pub requests: u32,
+    /// A gate blocks the request, but its status still claims a place in the queue.
+    pub blocks_queue: bool,
+    /// The request has exceeded its start timeout.
+    pub timed_out: bool,
+}
+
+impl TurnWait {
+    /// Whether a status that was written during `other` still describes this wait.
+    pub fn has_causes_of(&self, other: &Self) -> bool {
+        (&self.reasons, &self.runs, &self.queue) == (&other.reasons, &other.runs, &other.queue)
+    }
+
+    /// Whether a run is in flight, whose end may bring the request's turn.
+    pub const fn is_behind_run(&self) -> bool {
+        !self.runs.is_empty()
+    }
+}
+
+/// The sources of [`turn_wait`]. They are the same for every request.
+pub fn turn_sources() -> BTreeSet<SourceId> {
+    TURN_GATES.into_iter().filter_map(gates::spec_of).flat_map(|gate| gate.reads_at(Moment::Start)).collect()
+}
+
+/// Why a pending request cannot start whatever its other gates say: too many nodes are unavailable, or another request
+/// is ahead. `None` if it may be its turn.
+pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
+    let run = Run::new(input);
+    let records = input.facts.maintenances.known()?;
+    let block = |id| gates::spec_of(id).and_then(|gate| blocking(&run, gate, Moment::Start));
+    let exclusive = block(GateId::Exclusive);
+    let queue = if exclusive.is_some() { None } else { Some(queue::wait_reason(&run)?) };
+    let blocks_queue = exclusive.is_some() && run.status.blocked_since.is_none();
+    let others = TURN_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
+    let in_flight = input.facts.maintenances.good().filter(|one| one.in_flight());
+    let requests = records.iter().filter(|item| matches!(item, Item::Good(one) if one.phase == Phase::Pending));
+    Some(TurnWait {
+        reasons: exclusive.into_iter().chain(others).map(|finding| finding.reason).collect(),
+        runs: in_flight.map(|one| (one.metadata.name.clone(), one.phase == Phase::Held)).collect(),
+        queue,
+        requests: u32::try_from(requests.count()).unwrap_or(u32::MAX),
+        blocks_queue,
+        timed_out: pending::has_timed_out(&run),
+    })
+}
+
+/// The sources of [`is_still_blocked`], if gates that need no sweep blocked the last step of a verification.
+pub fn blocker_sources(record: &Maintenance) -> Option<BTreeSet<SourceId>> {
+    let sources: BTreeSet<SourceId> = blockers(record).iter().flat_map(|gate| gate.reads_at(Moment::Verify)).collect();
+    (!sources.is_empty()).then_some(sources)
+}
+
+/// Whether one of those gates still blocks, and the verification has time left.
+pub fn is_still_blocked(input: &StepInput<'_>) -> bool {
+    let run = Run::new(input);
+    !run.is_past_deadline() && blockers(input.record).iter().any(|gate| blocking(&run, gate, Moment::Verify).is_some())
+}
+
+/// The blocking gates of Verifying that are cheapest to evaluate. Gate `control` does not fail a verification.
+fn blockers(record: &Maintenance) -> Vec<&'static GateSpec> {
+    let findings = record.status.iter().filter(|status| status.phase == Phase::Verifying).flat_map(|one| &one.findings);
+    let reads = |gate: &GateSpec, source| gate.reads_at(Moment::Verify).any(|read| read == source);
+    let (with_probes, without): (Vec<_>, Vec<_>) = findings
+        .filter(|finding| finding.status == Status::Block.as_str())
+        .filter_map(|finding| gates::spec_of(finding.gate.parse().ok()?))
+        .filter(|gate| gate.id != GateId::Control && !reads(gate, SourceId::Matrix))
+        .partition(|gate| reads(gate, SourceId::ApiServers));
+    if without.is_empty() { with_probes } else { without }
+}
+
+/// The gate's finding if it blocks. An unknown result needs a full step, which reports it.
+fn blocking(run: &Run<'_>, gate: &GateSpec, moment: Moment) -> Option<Finding> {
+    run.with_gate_input(moment, |input| gate.evaluate(input)).filter(|finding| finding.status == Status::Block)
+}

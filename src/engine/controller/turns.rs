@@ -1,0 +1,114 @@
+//! What the reconcilers of one leader share: their reads, the lock that serializes starts, and the changes that bring a
+//! waiting request's turn (decision 0013).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::{Phase, SourceId};
+use maint_core::facts::Facts;
+use tokio::sync::{Mutex, watch};
+
+use crate::observe::{Mark, SharedReads};
+use crate::runtime::Instant;
+
+/// The maximum age of a [`Snapshot`].
+pub(super) const SNAPSHOT_AGE: Duration = Duration::from_secs(5);
+
+/// The facts from which all requests check whether it is their turn.
+pub(super) struct Snapshot {
+    /// [`Changes::any`] before the read.
+    pub(super) version: u64,
+    pub(super) at: Instant,
+    pub(super) facts: Facts,
+}
+
+/// The changes of this term so far.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Changes {
+    /// The number of changes that may bring a request's turn.
+    pub(super) any: u64,
+    /// When a run last ended or became held.
+    pub(super) ended: Mark,
+    /// The number of changes to kured's lock.
+    pub(super) locks: u64,
+}
+
+/// The state that the reconcilers share.
+#[derive(Default)]
+pub(super) struct Turns {
+    pub(super) reads: SharedReads,
+    /// Held while a request checks its turn, and from its evaluation to its start.
+    pub(super) start: Arc<Mutex<Option<Snapshot>>>,
+    /// Held while a request that cannot start updates its status, so that many of them do not delay a start.
+    pub(super) background: Arc<Mutex<()>>,
+    changes: watch::Sender<Changes>,
+}
+
+impl Turns {
+    pub(super) fn changes(&self) -> Changes {
+        *self.changes.borrow()
+    }
+
+    /// Waits until the changes so far are relevant.
+    pub(super) async fn wait_for(&self, is_relevant: impl FnMut(&Changes) -> bool) {
+        // The sender outlives this call, so the wait cannot fail.
+        let _is_open = self.changes.subscribe().wait_for(is_relevant).await.is_ok();
+    }
+
+    /// Reports an attempt to write a status. A write that failed may still have been applied. `has_turn` is whether a
+    /// pending request was evaluated to start.
+    pub(super) fn on_write(&self, record: &Maintenance, status: &MaintenanceStatus, has_turn: bool) {
+        let (from, Ok(to)) = (record.phase(), status.phase.get()) else { return };
+        if from == Phase::Pending && to.is_in_flight() {
+            // No later start, and no run that counts this one, rests on a read from before it.
+            self.reads.invalidate_all();
+            self.changes.send_modify(|changes| changes.any += 1);
+        } else if from != to && (to.is_terminal() || to == Phase::Held) {
+            self.on_end();
+        } else if to == Phase::Pending
+            && (has_turn || status.blocked_since.is_none())
+            && record.status.as_ref().map(blockers).unwrap_or_default() != blockers(status)
+        {
+            // The request joined the queue or gave up its place.
+            self.reads.invalidate(SourceId::Maintenances);
+            self.changes.send_modify(|changes| changes.any += 1);
+        }
+    }
+
+    /// Reports that a run ended, became held or finished its cleanup.
+    pub(super) fn on_end(&self) {
+        let ended = self.reads.mark();
+        self.changes.send_modify(|changes| (changes.any, changes.ended) = (changes.any + 1, ended));
+    }
+
+    /// Reports a change to kured's lock.
+    pub(super) fn on_lock_change(&self) {
+        self.reads.invalidate(SourceId::DaemonSets);
+        self.changes.send_modify(|changes| (changes.any, changes.locks) = (changes.any + 1, changes.locks + 1));
+    }
+
+    /// Reports a new request. That brings no other request's turn, so none is woken.
+    pub(super) fn on_request(&self) {
+        self.reads.invalidate(SourceId::Maintenances);
+        self.changes.send_if_modified(|changes| {
+            changes.any += 1;
+            false
+        });
+    }
+
+    /// Frees the facts that are too old to be used.
+    pub(super) fn prune(&self, now: Instant) {
+        self.reads.prune(now);
+        if let Ok(mut snapshot) = self.start.try_lock() {
+            snapshot.take_if(|snapshot| now.duration_since(snapshot.at) > SNAPSHOT_AGE);
+        }
+    }
+}
+
+/// What the other requests see of a request: whether it is blocked, and by which gates.
+fn blockers(status: &MaintenanceStatus) -> (bool, BTreeSet<&str>) {
+    let gates = status.findings.iter().filter(|finding| finding.blocks()).map(|finding| finding.gate.as_str());
+    (status.blocked_since.is_some(), gates.collect())
+}

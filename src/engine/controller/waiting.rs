@@ -1,0 +1,206 @@
+//! Lets a run wait without full steps: a request for its turn, and a verification for a gate (decision 0013).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use maint_core::api::record::Maintenance;
+use maint_core::api::{Phase, SourceId, Trigger};
+use maint_core::mutant;
+use maint_core::plan::{self, ReadPolicy, Step, TurnWait};
+use tokio::sync::OwnedMutexGuard;
+
+use super::Reconciler;
+use super::records::Records;
+use super::run_reads::MIN_AGE;
+use super::triggers::Refresh;
+use super::turns::{Changes, SNAPSHOT_AGE, Snapshot};
+use crate::execute::Fenced;
+use crate::observe::{Freshness, Sharing};
+use crate::ports::{Observe, Wanted};
+use crate::runtime::Instant;
+
+/// The interval between checks of a blocking gate, and the longest time between full steps meanwhile.
+const GATE_POLL: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(15));
+/// The interval between checks of a request that the end of a run will wake.
+const TURN_POLL: Duration = Duration::from_secs(60);
+/// A step that polls at least this often expects a change that wakes no request.
+const QUICK_POLL: Duration = Duration::from_secs(10);
+/// How long the causes of a wait must have differed before the status is updated. One run often follows another.
+const STATUS_DELAY: Duration = Duration::from_secs(3);
+/// How much each other request adds to the time between the full steps of a waiting one, and the longest such time.
+const STATUS_INTERVAL: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
+
+/// A run between full steps.
+pub(super) struct Waiting {
+    /// The Maintenance after its last full step.
+    record: Maintenance,
+    evaluated_at: Instant,
+    cause: Cause,
+}
+
+enum Cause {
+    /// It is not the request's turn. `interval` is the poll interval that its last step asked for.
+    Turn { wait: TurnWait, interval: Duration, outdated_since: Option<Instant> },
+    /// Gates that read these sources block the verification.
+    Gate(BTreeSet<SourceId>),
+}
+
+/// The result of a check.
+pub(super) enum Check {
+    /// Check again after this time.
+    Sleep(Duration),
+    /// A full step is needed. The permit is set if it is the request's turn.
+    Evaluate(Option<Permit>),
+}
+
+/// The permission to evaluate a pending request.
+pub(super) struct Permit {
+    _start: Option<OwnedMutexGuard<Option<Snapshot>>>,
+    _background: Option<OwnedMutexGuard<()>>,
+    /// Whether the permit holds the start lock.
+    pub(super) may_start: bool,
+    /// Whether the request's place in the order is settled, so that it keeps the lock while it adds its finalizer.
+    /// Other requests that become unblocked together must first see each other's status.
+    pub(super) is_next: bool,
+    wait: Option<TurnWait>,
+}
+
+impl Permit {
+    fn to_start(guard: OwnedMutexGuard<Option<Snapshot>>, wait: Option<TurnWait>, is_next: bool) -> Self {
+        let start = Some(guard);
+        mutant!(StartsOnOneView => let start = start.filter(|_| false));
+        Self { _start: start, _background: None, may_start: true, is_next, wait }
+    }
+}
+
+impl Waiting {
+    /// What a run waits for after a step, if a check can replace its next steps. `interval` is the time to the next.
+    pub(super) fn after(
+        record: Maintenance,
+        step: &Step,
+        permit: Option<Permit>,
+        (now, interval): (Instant, Duration),
+    ) -> Option<Self> {
+        if !step.effects.is_empty() || interval.is_zero() {
+            return None;
+        }
+        let cause = match record.phase() {
+            Phase::Pending => Cause::Turn { wait: permit?.wait?, interval, outdated_since: None },
+            _ => Cause::Gate(plan::blocker_sources(&record)?),
+        };
+        Some(Self { record, evaluated_at: now, cause })
+    }
+}
+
+impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
+    /// Waits until another run or kured's lock changes in a way that concerns this run.
+    pub(super) async fn others_changed(&self) -> Refresh {
+        let seen = self.seen;
+        if self.waiting.as_ref().is_some_and(|waiting| matches!(waiting.cause, Cause::Turn { .. })) {
+            self.turns.wait_for(move |now: &Changes| now.any != seen.any).await;
+            return Refresh::Partial;
+        }
+        let is_pending = self.is_pending;
+        self.turns
+            .wait_for(move |now: &Changes| now.locks != seen.locks || (is_pending && now.ended != seen.ended))
+            .await;
+        Refresh::Full
+    }
+
+    /// Waits for the permission to evaluate a pending request. Only one with a finalizer can start.
+    pub(super) async fn admit(&mut self, record: &Maintenance) -> Permit {
+        let has_finalizer = record.metadata.finalizers.iter().flatten().any(|one| one == plan::FINALIZER);
+        loop {
+            let (start, wait) = self.check_turn(record, MIN_AGE).await;
+            if wait.is_none() || has_finalizer {
+                return Permit::to_start(start, wait, record.spec.trigger == Trigger::Manual);
+            }
+            drop(start);
+            let seen = self.seen.any;
+            tokio::select! {
+                biased;
+                guard = Arc::clone(&self.turns.background).lock_owned() => {
+                    return Permit { _start: None, _background: Some(guard), may_start: false, is_next: false, wait };
+                }
+                () = self.turns.wait_for(move |now: &Changes| now.any != seen) => {}
+            }
+        }
+    }
+
+    /// Checks whether the run must keep waiting.
+    pub(super) async fn check(&mut self, mut waiting: Waiting) -> Check {
+        let Waiting { record, evaluated_at, cause } = &mut waiting;
+        let sleep = match cause {
+            Cause::Gate(sources) => {
+                let is_due = self.clock.instant().duration_since(*evaluated_at) >= GATE_POLL.1;
+                if is_due || !self.is_still_blocked(record, sources.clone()).await {
+                    return Check::Evaluate(None);
+                }
+                GATE_POLL.0
+            }
+            Cause::Turn { wait: before, interval, outdated_since } => {
+                let (start, wait) = self.check_turn(record, SNAPSHOT_AGE).await;
+                let Some(wait) = wait else { return Check::Evaluate(Some(Permit::to_start(start, None, true))) };
+                let now = self.clock.instant();
+                *outdated_since = (!wait.has_causes_of(before)).then(|| outdated_since.unwrap_or(now));
+                let left = status_due(&wait, *evaluated_at, *interval, *outdated_since).duration_since(now);
+                if left.is_zero() || wait.timed_out {
+                    return Check::Evaluate(None);
+                }
+                left.min(turn_poll(&wait, *interval))
+            }
+        };
+        self.waiting = Some(waiting);
+        Check::Sleep(sleep)
+    }
+
+    async fn is_still_blocked(&mut self, record: &Maintenance, sources: BTreeSet<SourceId>) -> bool {
+        let policy = ReadPolicy::of(record, &self.settings, self.clock.now());
+        let sharing = self.reads.start((&self.turns, &self.clock), record, policy, &self.settings.run).await;
+        let wanted = Wanted { sources, target: Some(record.spec.node_name.clone()), all_paths: false };
+        let facts = Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await;
+        self.with_input(record, &facts, plan::is_still_blocked)
+    }
+
+    /// Takes the start lock and checks whether it is the request's turn, on facts that all requests share.
+    async fn check_turn(
+        &mut self,
+        record: &Maintenance,
+        max_age: Duration,
+    ) -> (OwnedMutexGuard<Option<Snapshot>>, Option<TurnWait>) {
+        let mut start = Arc::clone(&self.turns.start).lock_owned().await;
+        self.seen = self.turns.changes();
+        let (version, at) = (self.seen.any, self.clock.instant());
+        let known = start.take().filter(|known| known.version == version && at.duration_since(known.at) <= max_age);
+        let snapshot = if let Some(known) = known {
+            known
+        } else {
+            let freshness = Freshness { since: self.seen.ended, max_age, ..Freshness::default() };
+            let sharing = Sharing::new(&self.turns.reads, &self.clock, freshness);
+            let wanted = Wanted { sources: plan::turn_sources(), target: None, all_paths: false };
+            Snapshot { version, at, facts: Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await }
+        };
+        let wait = self.with_input(record, &snapshot.facts, plan::turn_wait);
+        *start = Some(snapshot);
+        (start, wait)
+    }
+}
+
+/// When a waiting request needs a full step to update its status. All requests together need about one in 10 seconds.
+fn status_due(wait: &TurnWait, evaluated_at: Instant, interval: Duration, outdated_since: Option<Instant>) -> Instant {
+    // A long interval ends when the next window opens.
+    let latest = evaluated_at + if interval > TURN_POLL { interval } else { STATUS_INTERVAL.1 };
+    let others = if wait.blocks_queue { 0 } else { wait.requests.saturating_sub(1) };
+    let earliest = evaluated_at + STATUS_INTERVAL.0.saturating_mul(others);
+    outdated_since.map_or(latest, |since| (since + STATUS_DELAY).max(earliest).min(latest))
+}
+
+/// The time until the next check if nothing wakes the request. Many requests share their reads, and check more often.
+fn turn_poll(wait: &TurnWait, interval: Duration) -> Duration {
+    if interval > TURN_POLL {
+        return interval;
+    }
+    let own = if wait.is_behind_run() && interval > QUICK_POLL { TURN_POLL } else { interval };
+    own.min(2 * TURN_POLL / wait.requests.max(1)).max(SNAPSHOT_AGE)
+}
