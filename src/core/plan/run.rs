@@ -203,6 +203,10 @@ impl<'a> Run<'a> {
     /// Evaluates the gates of a moment. Findings that are overridden, or no worse than at the start, become warnings.
     pub(super) fn findings(&mut self, moment: Moment) -> Vec<Finding> {
         let mut findings = self.with_gate_input(moment, gates::evaluate);
+        if self.input.record.phase() == Phase::Cordoning {
+            // Gate `target` requires the cordon that this phase is about to write. The phase has its own checks.
+            findings.retain(|finding| finding.gate != GateId::Target);
+        }
         FindingTimes::of(self.input.facts, self.input.settings).fill(&mut findings);
         self.evaluated = Some((moment, findings.clone()));
         self.overridden.clear();
