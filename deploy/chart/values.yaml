@@ -44,6 +44,10 @@ actions:
 canary:
   enabled: false
 
+# Lets the hooks in the configuration run Jobs in the namespace maint-hooks. See runbooks/guide/hooks.md.
+hooks:
+  enabled: false
+
 # An autoscaler that keeps two CoreDNS replicas, for k3s. See deploy/coredns-floor/README.md.
 corednsFloor:
   enabled: false

@@ -10,6 +10,7 @@ pub mod custom;
 mod drain;
 mod election;
 mod exemption;
+mod hooks;
 mod http_auth;
 mod kured;
 mod matrix;
@@ -38,6 +39,7 @@ pub use canary::Canary;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
 pub use exemption::Exemption;
+pub use hooks::{Hook, HookHttp, HookJob, HookStep, LoadBalancers};
 pub use http_auth::HttpAuth;
 pub use kured::{KuredSettings, SentinelPod};
 pub use matrix::MatrixSettings;
@@ -117,6 +119,12 @@ pub struct Settings {
     pub action: ActionSettings,
     /// A pod that verifies the node after it returns.
     pub canary: Canary,
+    /// Steps before the drain, and after verification or a rollback.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<Hook>,
+    /// External load balancers.
+    #[serde(skip_serializing_if = "LoadBalancers::is_default")]
+    pub load_balancers: LoadBalancers,
     /// The kured integration.
     pub kured: KuredSettings,
     /// What the service monitors between runs.
@@ -168,6 +176,8 @@ impl Default for Settings {
             requests: RequestSettings::default(),
             action: ActionSettings::default(),
             canary: Canary::default(),
+            hooks: Vec::new(),
+            load_balancers: LoadBalancers::default(),
             kured: KuredSettings::default(),
             monitor: MonitorSettings::default(),
             breaker: BreakerSettings::default(),

@@ -116,8 +116,8 @@ macro_rules! declare_facts {
 
             /// Fills every list that `check` reads. `target_pods` gets the pods of all nodes.
             ///
-            /// Sources that only a run reads (`action_pods`, `canary_pods`, `unscheduled_pods`, `own_pods`,
-            /// `workload_pods`, `replica_pods`) and live-only sources (`api_servers`, `matrix`, alerts) are left unchanged.
+            /// Sources that only a run reads ([`InDump::Never`]) and live-only sources (`api_servers`, `matrix`,
+            /// alerts) are left unchanged.
             pub fn fill(&mut self, from: &mut impl ListSource) {
                 $(match InDump::$dump {
                     InDump::Required => self.$field = from.list(&<$type>::$spec),

@@ -82,6 +82,9 @@ mutants! {
     ForgetsHeldNodes, "forgets-held-nodes", "a run that fails verification ends, and the next node starts";
     UncordonsUnderHalt, "uncordons-under-halt", "the uncordon does not wait for unhalt";
     IgnoresHalt, "ignores-halt", "a halt is ignored before commit";
+    // Hooks.
+    SkipsPreHooks, "skips-pre-hooks", "the drain does not wait for the pre-hooks";
+    SkipsPostHooks, "skips-post-hooks", "a rollback runs no post-hook";
     // kured and its lock.
     GrantsUnasked, "grants-unasked", "kured is granted the reboot without a refused query after the cordon";
     GrantsForHours, "grants-for-hours", "a grant is valid for hours";

@@ -3,7 +3,7 @@
 //! The service, the CLI and the simulator all call [`step`]. It keeps no state between calls, so another process can
 //! continue a run after a crash at any request. The caller writes the status of a [`Step`] first and then applies its
 //! effects. Before commit, a deadline, block, cancel or loss leads to BackingOut. After commit nothing is rolled back:
-//! the run verifies the node or becomes Held.
+//! the run verifies the node or becomes Held. Only a failed post-hook holds a run that is not committed.
 //!
 //! Ambiguous cases take the safe option (`runbooks/decisions/0005-rules-of-a-run.md`):
 //! - *Clocks.* An operator command applies until it is acknowledged (`heardResume`, `heardCancel`), regardless of its
@@ -59,6 +59,7 @@ mod effect;
 mod failure;
 mod grant;
 mod held;
+mod hooks;
 mod incidents;
 mod kured_commit;
 mod labels;
@@ -94,6 +95,7 @@ use crate::facts::Facts;
 pub use canary::CANARY_REASONS;
 pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry};
+pub use hooks::{HookAttempt, HookResponse};
 pub use incidents::api_lost;
 pub(crate) use ownership::is_verified;
 pub(crate) use persist::finding_of;
@@ -133,6 +135,8 @@ pub struct StepInput<'a> {
     pub outage: Option<Outage>,
     /// The pod that the API server keeps rejecting, if any.
     pub rejection: Option<&'a Rejection>,
+    /// The result of this leader's latest HTTP call for a hook of the run.
+    pub hook_response: Option<&'a HookResponse>,
     /// The current time.
     pub now: Timestamp,
 }
@@ -177,6 +181,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
     incidents::record(&mut run, phase);
     labels::store(&mut run, phase);
     canary::evaluate(&mut run);
+    hooks::evaluate(&mut run);
     run.acknowledge_inapplicable_commands(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
         run.hold(
@@ -203,6 +208,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
         run.keep_lock(node);
     }
     canary::clean_up(&mut run);
+    hooks::delete_failed_jobs(&mut run);
     run.remind();
     run.finish()
 }

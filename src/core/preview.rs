@@ -6,6 +6,7 @@
 mod action;
 mod all;
 mod clock;
+mod hooks;
 mod night;
 mod order;
 mod start;

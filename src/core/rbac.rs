@@ -77,6 +77,8 @@ pub enum DeployComponent {
     Actions,
     /// `deploy/canary`
     Canary,
+    /// `deploy/hooks`
+    Hooks,
     /// `deploy/kured`
     Kured,
 }
@@ -204,6 +206,14 @@ const SERVICE_CANARY: &[Row] = &[(
     "the canary; this namespace admits restricted pods only",
 )];
 
+/// The Jobs of hooks.
+const SERVICE_HOOKS: &[Row] = &[(
+    RbacScope::Namespace(names::HOOKS),
+    all("batch", "jobs"),
+    &["create", "delete"],
+    "the Jobs of hooks; they can use every Secret and service account in this namespace",
+)];
+
 /// kured's lock.
 const SERVICE_KURED: &[Row] = &[(
     RbacScope::Namespace(KURED),
@@ -276,6 +286,7 @@ pub fn permissions() -> Vec<Permission> {
     add(Account::Service, DeployComponent::Base, SERVICE);
     add(Account::Service, DeployComponent::Actions, SERVICE_ACTIONS);
     add(Account::Service, DeployComponent::Canary, SERVICE_CANARY);
+    add(Account::Service, DeployComponent::Hooks, SERVICE_HOOKS);
     add(Account::Service, DeployComponent::Kured, SERVICE_KURED);
     add(Account::Probe, DeployComponent::Base, PROBE);
     add(Account::Probe, DeployComponent::PodLog, PROBE_POD_LOG);
@@ -335,7 +346,8 @@ mod tests {
                     assert!(!never.contains(&resource) && group != "*", "{permission:?}");
                     let deletes = permission.verbs.contains(&"delete") && group != names::GROUP;
                     assert!(
-                        !deletes || matches!(permission.scope, RbacScope::Namespace(ACTIONS | names::CANARY)),
+                        !deletes
+                            || matches!(permission.scope, RbacScope::Namespace(ACTIONS | names::CANARY | names::HOOKS)),
                         "{permission:?}"
                     );
                     let is_selected = SOURCES.iter().filter_map(SourceSpec::only_name).any(|name| name == names);

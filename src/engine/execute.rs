@@ -8,6 +8,7 @@ mod call;
 mod canary_pod;
 mod error;
 mod eviction;
+mod hook_job;
 mod kured_lock;
 mod node;
 mod pod;
@@ -191,6 +192,25 @@ impl<C: Calls> Fenced for KubeFenced<C> {
                 self.create_pod(guard, names::CANARY, pod).await
             }
             Effect::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
+            Effect::CreateHookJob(attempt) => {
+                let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
+                let job = hook_job::manifest(&self.settings, record, attempt).ok_or_else(missing)?;
+                let path = format!("{}?fieldManager=maint", hook_job::path());
+                match self.call(guard, Method::POST, &path, BodyFormat::Json, job).await {
+                    Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
+                    Err(error) => Err(error),
+                }
+            }
+            Effect::DeleteHookJob { name, uid } => {
+                // By default, the pods of a deleted Job keep running.
+                let body = json!({"preconditions": {"uid": uid}, "propagationPolicy": "Background"});
+                let path = format!("{}/{name}", hook_job::path());
+                match self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await {
+                    Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
+                    Err(error) => Err(error),
+                }
+            }
+            Effect::CallHook(_) => Err(WriteError::Invalid("a hook's call is no API request".to_owned())),
             Effect::SetLock(set) => {
                 let path = kured_lock::path(set);
                 match self.call(guard, Method::PATCH, &path, BodyFormat::Patch, kured_lock::patch(set)).await {
@@ -203,6 +223,8 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Effect::Cordon { node, .. }
             | Effect::Uncordon { node, .. }
             | Effect::DropOwner { node, .. }
+            | Effect::ExcludeFromLoadBalancers { node, .. }
+            | Effect::IncludeInLoadBalancers { node, .. }
             | Effect::MarkVerified { node, .. } => {
                 let Some(body) = node::patch(effect) else { return Ok(()) };
                 let path = format!("/api/v1/nodes/{node}?fieldManager=maint");

@@ -16,6 +16,7 @@ mod tests;
 pub use events::{EventCounts, EventPoster, EventSink, Events};
 pub use outboxes::{Delivery, OutboxOwner};
 pub use providers::check_templates;
+pub(crate) use providers::webhook_headers;
 pub use queues::{Notification, NotificationSender};
 pub use receiver::{Receiver, receivers, redacted};
 pub use silences::Silences;

@@ -27,6 +27,7 @@ fn roles_match_the_permission_table() {
         (DeployComponent::Base, "base"),
         (DeployComponent::Actions, "actions"),
         (DeployComponent::Canary, "canary"),
+        (DeployComponent::Hooks, "hooks"),
         (DeployComponent::Kured, "kured"),
         (DeployComponent::PodLog, "pod-log"),
     ] {

@@ -45,6 +45,11 @@
 {{- if and (dig "canary" "enabled" false $config) (not $values.canary.enabled) }}
   {{- fail "the configuration enables the canary, which needs its namespace: set canary.enabled=true" }}
 {{- end }}
+{{- range $hook := $config.hooks | default list }}
+  {{- if and (or (dig "pre" "job" false $hook) (dig "post" "job" false $hook)) (not $values.hooks.enabled) }}
+    {{- fail "the configuration has a hook with a Job, which needs its namespace: set hooks.enabled=true" }}
+  {{- end }}
+{{- end }}
 {{- include "maint.integers" (dict "value" $config) }}
 {{- toToml $config }}
 {{- end }}

@@ -4,7 +4,7 @@ namespace are merged, as when maint shares kured's namespace.
 */}}
 {{- $values := .Values }}
 {{- $parts := dict "base" true "actions" $values.actions.enabled "canary" $values.canary.enabled
-      "kured" $values.kured.enabled "pod-log" $values.podLog.enabled }}
+      "hooks" $values.hooks.enabled "kured" $values.kured.enabled "pod-log" $values.podLog.enabled }}
 {{- $namespaces := dict "maint" .Release.Namespace "maint-actions" $values.actions.namespace
       "kube-system" $values.kured.namespace "maint-probe" $values.podLog.namespace }}
 {{- $objects := dict }}

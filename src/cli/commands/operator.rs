@@ -221,10 +221,18 @@ fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
     }
 }
 
+fn is_held_by_hook(record: &Maintenance) -> bool {
+    record.status.as_ref().is_some_and(|status| status.held_from.is_some())
+}
+
 /// Describes the effect of `resume`, or why it is rejected.
 fn resume_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
     let did_not_reboot = record.status.as_ref().is_some_and(|one| one.outcome == Outcome::NodeDidNotReboot.as_str());
     match record.phase() {
+        Phase::Held if is_held_by_hook(record) && accept => {
+            Ok("accepted; the run continues without the failed post-hook, and this is recorded")
+        }
+        Phase::Held if is_held_by_hook(record) => Ok("accepted; the failed post-hook runs again"),
         Phase::Held if accept => Ok("accepted; the run continues as if verification had passed, and this is recorded"),
         Phase::Held if can_retry(record) && record.spec.action == Action::Kured => {
             Ok("accepted; unless the node has rebooted, kured gets another grant once its pod there has restarted")
@@ -246,6 +254,10 @@ fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
     let phase = record.phase();
     let only_held = format!("the run is {phase}: --accept applies only to a Held run or a failed action");
     match phase {
+        Phase::Held if is_held_by_hook(record) && accept => Ok("the run ends without the failed post-hook"),
+        Phase::Held if is_held_by_hook(record) => {
+            Err("a post-hook has failed: use `maint resume` to run it again, or --accept to skip it".to_owned())
+        }
         Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
         Phase::Held => {
             Err("the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or \

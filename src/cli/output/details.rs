@@ -231,6 +231,11 @@ fn progress(text: &mut String, status: &MaintenanceStatus) {
     if let Some(canary) = &status.canary {
         section(text, "canary", &[vec![format!("attempt {}", canary.attempt), sanitize(&canary.message)]]);
     }
+    let steps = status.hooks.iter().flat_map(|hook| hook.steps().map(move |(stage, step)| (hook, stage, step)));
+    let rows = steps.map(|(hook, stage, step)| {
+        [hook.name.as_str(), stage.as_str(), step.state.as_str(), &step.job, &step.message].map(sanitize).to_vec()
+    });
+    section(text, "hooks", &rows.collect::<Vec<_>>());
 }
 
 /// Prints the operator commands and overrides in the spec.

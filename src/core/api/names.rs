@@ -18,6 +18,10 @@ pub const ANNOTATION_REBOOT_REQUESTED: &str = "maint.dev/reboot-requested";
 pub const ANNOTATION_TRIGGERS: &str = "maint.dev/triggers";
 /// Node annotation: {bootID, at}, written when a run or post-check has verified the node.
 pub const ANNOTATION_PROVEN: &str = "maint.dev/proven";
+/// Node annotation, written in the same request as [`LABEL_EXCLUDED`]: maint set that label and will remove it.
+pub const ANNOTATION_EXCLUDED: &str = "maint.dev/excluded-from-load-balancers";
+/// The node label that external load balancers respect, and the value that maint gives it.
+pub const LABEL_EXCLUDED: (&str, &str) = ("node.kubernetes.io/exclude-from-external-load-balancers", "true");
 
 /// Pod annotation: "true" allows a drain to evict a pod that no controller would recreate.
 pub const ANNOTATION_EVICT: &str = "maint.dev/evict";
@@ -70,6 +74,8 @@ pub const REPORTING_CONTROLLER: &str = "maint.dev/maint";
 pub const PROBE_ACCOUNT: &str = "maint-probe";
 /// The canary's namespace, service account and container.
 pub const CANARY: &str = "maint-canary";
+/// The namespace of the Jobs of hooks.
+pub const HOOKS: &str = "maint-hooks";
 /// The environment variable, set to "true", without which `maint on-node` does nothing.
 pub const ENV_ON_NODE: &str = "MAINT_ON_NODE";
 /// The leader's Lease in maint's namespace.

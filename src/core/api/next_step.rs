@@ -122,6 +122,12 @@ impl Subject<'_> {
             Ok(Outcome::NodeOnHold) => {
                 return vec![NextStep::required("When the node may be used again", format!("maint release {node}"))];
             }
+            Ok(Outcome::PostHookFailed) => {
+                return vec![
+                    NextStep::required("Fix the post-hook, then run it again", &resume),
+                    NextStep::optional("If you have done its work manually", format!("{resume} --accept")),
+                ];
+            }
             Ok(outcome @ Outcome::NodeNotBack) => vec![
                 NextStep::required(format!("Check the console and power of {node}; see"), explain(outcome)),
                 if_still_held,
@@ -184,10 +190,11 @@ impl Subject<'_> {
             Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
                 retry(&format!("Fix what `maint check {node}` reports"))
             }
+            Ok(Outcome::PreHookFailed) => retry("Fix the pre-hook"),
             Ok(Outcome::KuredDrainFailed) => retry("Fix the error in kured's log"),
             Ok(Outcome::ActionFailed | Outcome::NodeDidNotReboot) => retry("Fix the reboot command"),
             // A run with one of these outcomes is Held.
-            Ok(Outcome::NodeNotBack | Outcome::NotVerified | Outcome::NotSettled) => {
+            Ok(Outcome::NodeNotBack | Outcome::NotVerified | Outcome::NotSettled | Outcome::PostHookFailed) => {
                 NextStep::required("Check the node", post_check)
             }
             Err(_) => match self.cause() {

@@ -112,6 +112,10 @@ names! {
         NotVerified = "NotVerified",
         /// The cluster is unhealthy after the uncordon and is making no progress.
         NotSettled = "NotSettled",
+        /// A pre-hook failed or timed out.
+        PreHookFailed = "PreHookFailed",
+        /// A post-hook failed at every attempt, or is no longer configured.
+        PostHookFailed = "PostHookFailed",
         /// A user accepted the node without verification.
         AcceptedUnproven = "AcceptedUnproven",
     }

@@ -9,6 +9,7 @@ mod canary;
 mod cause;
 mod check;
 mod dns;
+mod hook;
 mod incident;
 mod outbox;
 mod report;
@@ -25,6 +26,7 @@ pub use cause::RequestCause;
 pub(crate) use cause::describe_request;
 pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use dns::{DnsEvent, DnsRecord};
+pub use hook::{HeldFrom, HookRecord, HookStage, HookState, HookStepRecord};
 pub use incident::{Incident, IncidentKind};
 pub use outbox::{Content, OutboxEntry, PendingDelivery};
 pub use report::{
@@ -293,6 +295,15 @@ pub struct MaintenanceStatus {
     /// The latest canary attempt, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<CanaryRecord>,
+    /// When maint observed that it had excluded the node from external load balancers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub excluded_at: Option<Time>,
+    /// The hooks that apply to the run, in the order of their pre steps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<HookRecord>,
+    /// While the run is held because of a post-hook: where it continues.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held_from: Option<HeldFrom>,
     /// The kstatus conditions and maint's own conditions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<ConditionRecord>,

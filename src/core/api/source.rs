@@ -29,6 +29,10 @@ macro_rules! source_table {
         ActionPods = "action-pods", action_pods: Pod, ACTIONS, Direct, Never;
         /// Canary pods. Read only during a run with a canary.
         CanaryPods = "canary-pods", canary_pods: CanaryPod, SPEC, Direct, Never;
+        /// The Jobs of hooks. Read only while one may run.
+        HookJobs = "hook-jobs", hook_jobs: Job, HOOKS, Direct, Never;
+        /// The pods of those Jobs.
+        HookPods = "hook-pods", hook_pods: Pod, HOOKS, Direct, Never;
         /// Unscheduled pods in all namespaces, which explain missing replacements. Read only during a drain.
         UnscheduledPods = "unscheduled-pods", unscheduled_pods: Pod, UNSCHEDULED, Direct, Never;
         /// maint's own pods. Read only during a run.

@@ -151,6 +151,6 @@ impl ReceiverSettings {
     }
 }
 
-fn source(file: Option<&String>, variable: Option<&String>) -> Option<SecretSource> {
+pub(super) fn source(file: Option<&String>, variable: Option<&String>) -> Option<SecretSource> {
     file.cloned().map(SecretSource::File).or_else(|| variable.cloned().map(SecretSource::Environment))
 }

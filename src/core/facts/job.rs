@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
-use crate::api::SourceId;
+use crate::api::{SourceId, names};
 
 /// A Job.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +22,10 @@ pub struct Job {
 }
 
 impl Job {
+    /// The source for the Jobs of hooks.
+    pub const HOOKS: SourceSpec =
+        SourceSpec { id: SourceId::HookJobs, namespaces: Namespaces::These(&[names::HOOKS]), ..<Self as Source>::SPEC };
+
     /// Whether the `Complete` or `Failed` condition is True. The Job controller never reverts either.
     pub fn is_finished(&self) -> bool {
         let ends = |one: &Condition| matches!(one.kind.as_str(), "Complete" | "Failed") && one.status == TriState::True;

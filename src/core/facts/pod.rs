@@ -72,6 +72,10 @@ impl Pod {
         ..<Self as Source>::SPEC
     };
 
+    /// The source for the pods of hooks.
+    pub const HOOKS: SourceSpec =
+        SourceSpec { id: SourceId::HookPods, namespaces: super::Job::HOOKS.namespaces, ..Self::ACTIONS };
+
     /// The source for unscheduled pods, read with `spec.nodeName=` and `status.phase=Pending`.
     pub const UNSCHEDULED: SourceSpec = SourceSpec {
         id: SourceId::UnscheduledPods,

@@ -87,7 +87,8 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
     if input.moment != Moment::Start || draft.is_blocking() {
         return;
     }
-    let unsettled = [Outcome::NotSettled.as_str(), Reason::WorkloadNotRecovered.as_str()];
+    let unsettled =
+        [Outcome::NotSettled.as_str(), Outcome::PostHookFailed.as_str(), Reason::WorkloadNotRecovered.as_str()];
     for (node, run) in
         runs.iter().filter(|(node, run)| **node != input.target && unsettled.contains(&run.outcome.as_str()))
     {

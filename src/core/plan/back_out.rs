@@ -8,7 +8,7 @@ use super::before_commit::commit;
 use super::commands::Restriction;
 use super::held::release_node;
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, closing, kured_commit};
+use super::{Effect, closing, hooks, kured_commit};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -24,6 +24,10 @@ pub(super) fn step(run: &mut Run<'_>) {
         Target::Gone => None,
         Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
+    if run.status.outcome == Outcome::AcceptedUnproven.as_str() {
+        // `cancel --accept` has released the node after the action, and only hooks are left.
+        return end(run, node);
+    }
     if let Some(node) = node
         && (kured_commit::commit_if_locked(run)
             || kured_commit::commit_if_rebooted(run, node)
@@ -58,6 +62,14 @@ pub(super) fn step(run: &mut Run<'_>) {
             }
             ActionPod::Missing => {}
         },
+    }
+    end(run, node);
+}
+
+/// Runs the post-hooks, then ends the run.
+fn end(run: &mut Run<'_>, node: Option<&Node>) {
+    if hooks::must_revert(run, node) {
+        return hooks::revert(run, node);
     }
     // A rollback never ends as Succeeded, whatever the status contains.
     let ends_as = if run.status.ends_as == Phase::Cancelled { Phase::Cancelled } else { Phase::Failed };

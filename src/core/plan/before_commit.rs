@@ -4,7 +4,7 @@ use super::commands::Restriction;
 use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::storage::{self, Recheck};
-use super::{Effect, closing, failure, grant, kured_commit, preflight};
+use super::{Effect, closing, failure, grant, hooks, kured_commit, preflight};
 use crate::api::record::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
@@ -20,7 +20,7 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
     if kured_commit::commit_if_locked(run) {
         return;
     }
-    let Some((node, mut findings)) = check_preconditions(run, Moment::Cordoned, false) else { return };
+    let Some((node, findings)) = check_preconditions(run, Moment::Cordoned, false) else { return };
     let (marked, was) = (run.owns_node(node), run.was_unschedulable());
     if marked && !still_cordoned(run, node) {
         return cordon_lost(run, node);
@@ -34,12 +34,13 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
         };
         return run.back_out_for(outcome, Phase::Failed, why);
     }
-    // Gate `target` requires the cordon that this phase is about to write. The checks above replace it.
-    findings.retain(|finding| finding.gate != GateId::Target);
     if !gates_pass(run, &findings) {
         return;
     }
     if marked && node.owner().is_some_and(|owner| owner == current_owner(run)) {
+        if !hooks::prepare(run, node) {
+            return;
+        }
         match run.with_gate_input(Moment::Cordoned, recovery::affected) {
             Ok(workloads) => run.status.workloads = workloads,
             Err(why) => return wait_while_blocked(run, &why),
@@ -313,6 +314,10 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
     }
     if cordoned && !still_cordoned(run, node) {
         cordon_lost(run, node);
+        return None;
+    }
+    if cordoned && !hooks::are_in_effect(&run.status) {
+        run.back_out(Outcome::ActionNotStarted, Phase::Failed, "the pre-hooks are no longer in effect");
         return None;
     }
     if let Some(finding) = findings.iter().find(|finding| is_other_node_failure(finding)) {

@@ -112,7 +112,7 @@ impl Run<'_> {
         if !phase.is_committed() {
             return;
         }
-        if self.is_deleted() {
+        if self.is_deleted() && self.status.held_from.is_none() {
             self.warn("the Maintenance was deleted after commit: maint still verifies the node");
         }
         let Some(command) = self.new_cancel() else { return };

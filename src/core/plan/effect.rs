@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::HookAttempt;
 use crate::api::Owner;
 use crate::config::Settings;
 use crate::drain::Eviction;
@@ -115,6 +116,33 @@ pub enum Effect {
         /// Its uid.
         uid: String,
     },
+    /// Creates the Job of a hook, named after the attempt.
+    CreateHookJob(HookAttempt),
+    /// Deletes the Job of a hook together with its pod.
+    DeleteHookJob {
+        /// Name of the Job.
+        name: String,
+        /// Its uid.
+        uid: String,
+    },
+    /// Sends the request of a hook, unless this leader has already sent it for this attempt.
+    CallHook(HookAttempt),
+    /// Sets the label that excludes the node from external load balancers, and marks it as maint's.
+    ExcludeFromLoadBalancers {
+        /// The node.
+        node: String,
+        /// Its resourceVersion as read.
+        resource_version: String,
+    },
+    /// Removes that mark.
+    IncludeInLoadBalancers {
+        /// The node.
+        node: String,
+        /// Its resourceVersion as read.
+        resource_version: String,
+        /// Whether to remove the label too.
+        removes_label: bool,
+    },
     /// Changes kured's lock with a compare-and-swap.
     SetLock(SetLock),
     /// Marks the node's current boot as verified.
@@ -159,12 +187,13 @@ impl Preflight {
 }
 
 impl Effect {
-    /// The name of the action, sentinel or preflight pod that this effect creates, if any.
+    /// The name of the action, sentinel or preflight pod, or of the Job, that this effect creates, if any.
     pub fn created_pod(&self) -> Option<&str> {
         match self {
             Self::CreateActionPod { name, .. }
             | Self::CreateSentinelPod { name, .. }
-            | Self::CreatePreflightPod { name, .. } => Some(name),
+            | Self::CreatePreflightPod { name, .. }
+            | Self::CreateHookJob(HookAttempt { id: name, .. }) => Some(name),
             _ => None,
         }
     }
@@ -187,6 +216,11 @@ impl Effect {
             Self::DeletePreflightPod { .. } => "delete-preflight",
             Self::CreateCanaryPod { .. } => "create-canary",
             Self::DeleteCanaryPod { .. } => "delete-canary",
+            Self::CreateHookJob(_) => "create-hook-job",
+            Self::DeleteHookJob { .. } => "delete-hook-job",
+            Self::CallHook(_) => "call-hook",
+            Self::ExcludeFromLoadBalancers { .. } => "exclude-from-load-balancers",
+            Self::IncludeInLoadBalancers { .. } => "include-in-load-balancers",
             Self::SetLock(set) => set.why.as_str(),
             Self::MarkVerified { .. } => "mark-proven",
         }

@@ -54,12 +54,18 @@ fn failure(pod: &Pod, exit_code: Option<i64>, cause: Cause) -> ActionFailure {
     }
 }
 
+/// The API server's message if it keeps refusing to create this pod or Job.
+pub(super) fn final_rejection<'a>(run: &Run<'a>, name: &str) -> Option<&'a str> {
+    let rejection = run.input.rejection.filter(|rejection| rejection.pod == name && rejection.count >= MAX_REJECTIONS);
+    rejection.map(|rejection| rejection.message.as_str())
+}
+
 /// Before commit: backs out if this pod was rejected, cannot start or has failed.
 pub(super) fn back_out_on_failure(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
-    let failure = match (run.own_pod(name), run.input.rejection) {
+    let failure = match (run.own_pod(name), final_rejection(run, name)) {
         (ActionPod::Found(pod), _) => of_pod(run, pod),
-        (ActionPod::Missing, Some(rejection)) if rejection.pod == name && rejection.count >= MAX_REJECTIONS => {
-            let output = tail(&rejection.message, OUTPUT_CHARS);
+        (ActionPod::Missing, Some(message)) => {
+            let output = tail(message, OUTPUT_CHARS);
             Some(ActionFailure { reason: "Rejected".to_owned(), output, ..ActionFailure::default() })
         }
         _ => None,

@@ -4,13 +4,16 @@
 
 use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, NodeCleanup, canary, failure, labels, returning, settle, verify};
+use super::{Effect, NodeCleanup, canary, failure, hooks, labels, returning, settle, verify};
 use crate::api::{Action, Moment, Outcome, Phase};
 use crate::config::{Severity, WhenHealed};
 use crate::facts::Node;
 use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
+    if let Some(from) = run.status.held_from.clone() {
+        return hooks::step_while_held(run, from);
+    }
     let node = match run.target() {
         Target::Found(node) => node,
         Target::Gone => return back_out_for_missing_node(run),
@@ -119,7 +122,7 @@ pub(super) fn accept_unverified(run: &mut Run<'_>, by: &str) {
     run.enter(Phase::Uncordoning, format!("{by} accepted the node without verification"));
 }
 
-fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &str) {
+pub(super) fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &str) {
     // A hold takes precedence and keeps the cordon, as it does before commit.
     let keep = !run.hold_on(node).is_free();
     if release_node(run, node, keep) {
@@ -129,6 +132,9 @@ fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &str) {
     // Check the field only. A controller updates the taint later.
     let cordon = if node.unschedulable { "; the node stays cordoned" } else { "" };
     let why = format!("{by} cancelled the run and accepted the node without verification{cordon}");
+    if hooks::must_revert(run, Some(node)) {
+        return run.back_out(Outcome::AcceptedUnproven, Phase::Cancelled, why);
+    }
     run.end(Phase::Cancelled, Outcome::AcceptedUnproven.as_str(), why);
 }
 

@@ -125,12 +125,19 @@ impl Run<'_> {
             Ok(Outcome::ActionFailed) => "the action failed",
             Ok(Outcome::NotSettled) => "the cluster did not recover",
             Ok(Outcome::NodeOnHold) => "it is verified, but on hold",
+            Ok(Outcome::PostHookFailed) => "a post-hook failed",
             _ => "it failed verification",
         };
-        let cordon = if self.status.cordon_off_at.is_some() { "is not cordoned by maint" } else { "stays cordoned" };
+        // A post-hook can hold a run after its rollback.
+        let is_released = *outcome == Outcome::PostHookFailed.as_str()
+            && !matches!(self.target(), Target::Found(node) if node.unschedulable);
+        let is_released = is_released || self.status.cordon_off_at.is_some();
+        let cordon = if is_released { "is not cordoned by maint" } else { "stays cordoned" };
+        let hooks = super::hooks::outstanding(&self.status).join(", ");
         let held = Notification::new(MessageKind::Held, severity, format!("{node} is held: {what}"))
             .clauses(&format!("{outcome}: {why}"))
             .lines(self.dns_outage())
+            .lines((!hooks.is_empty()).then(|| format!("these post-hooks run only when the run continues: {hooks}")))
             .line(format!("{node} {cordon}, and no other run starts"))
             .line(format!("details: {}", self.show_command()))
             .needs_action(true)

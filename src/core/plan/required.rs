@@ -98,6 +98,9 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
     if had_canary || (settings.canary.enabled && phase == Phase::Verifying) {
         sources.insert(SourceId::CanaryPods);
     }
+    if record.status.as_ref().is_some_and(super::hooks::has_active_job) {
+        sources.extend([SourceId::HookJobs, SourceId::HookPods]);
+    }
     let by_kured = record.spec.action == Action::Kured;
     let closing = kured.is_some_and(|kured| kured.closing.is_some());
     if closing || (by_kured && matches!(phase, Phase::Pending | Phase::Returning | Phase::BackingOut)) {

@@ -1,11 +1,10 @@
 //! The Uncordoning and Settling phases. A run ends only after the cluster has recovered and stayed healthy.
 
-use super::Effect;
 use super::before_commit::record_return;
-use super::held;
 use super::ownership::is_verified;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
+use super::{Effect, held, hooks};
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -76,6 +75,13 @@ pub(super) fn settling(run: &mut Run<'_>) {
         record_return(run, node);
         run.status.green_since = None;
         run.status.accepted_by.clear();
+    }
+    // The gates of this phase may wait for what only a post-hook undoes.
+    if hooks::must_revert(run, Some(node)) {
+        if !run.waits_for_unhalt("uncordoned") {
+            hooks::revert(run, Some(node));
+        }
+        return;
     }
     let findings = run.findings(Moment::Settle);
     let progressed = note_progress(run, &findings);
@@ -204,6 +210,9 @@ fn short_boot_id(boot_id: &str) -> &str {
 
 /// Ends a manual run on a previously cordoned node after Verifying, and leaves that cordon in place.
 pub(super) fn finish_with_existing_cordon(run: &mut Run<'_>, node: &Node) {
+    if hooks::must_revert(run, Some(node)) {
+        return hooks::revert(run, Some(node));
+    }
     if mark_verified(run, node) || held::release_node(run, node, true) {
         return;
     }

@@ -13,6 +13,7 @@ mod dns;
 mod failure;
 mod grant;
 mod happy;
+mod hooks;
 mod incidents;
 mod kured;
 mod kured_flags;

@@ -66,6 +66,7 @@ impl Run<'_> {
         self.status.step_started_at = Some(Time::from(now));
         self.status.blocked_since = None;
         self.status.halted_since = None;
+        self.status.held_from = None;
         self.status.progress_mark.clear();
         if matches!(phase, Phase::Returning | Phase::Verifying | Phase::Uncordoning | Phase::Settling)
             && self.status.outcome != Outcome::RebootedElsewhere.as_str()
@@ -94,6 +95,12 @@ impl Run<'_> {
             Phase::Settling => Some(limits.settle_seconds),
             _ => None,
         }
+    }
+
+    /// Restarts the timeout of the phase at the end of a wait that has its own limit.
+    pub(super) fn extend_deadline(&mut self, from: jiff::Timestamp) {
+        let timeout = self.timeout_of(self.status.phase.effective());
+        self.status.deadline = timeout.map(|seconds| Time::from(after(from, seconds)));
     }
 
     /// Whether the current deadline has passed. A missing or unparsable deadline counts as passed.

@@ -42,7 +42,7 @@ pub(super) fn steps(
         late: limit.map(|_| late),
     };
     let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, with the action finished" };
-    vec![
+    let mut steps = vec![
         step(Phase::Cordoning, cordon(input, action), Some(run.handover_timeout_seconds), ROLLS_BACK),
         match input.strategy {
             Strategy::Drain => {
@@ -81,7 +81,11 @@ pub(super) fn steps(
             Some(run.settle_timeout_seconds),
             "on timeout without progress, hold the run and notify",
         ),
-    ]
+    ];
+    if let Some(target) = input.facts.nodes.good().find(|one| one.metadata.name == node) {
+        super::hooks::insert(&mut steps, settings, target, &input.scope.name);
+    }
+    steps
 }
 
 /// Whether the node is already unschedulable, regardless of who cordoned it.

@@ -42,6 +42,7 @@ impl Stored {
         for template in settings.notify.webhook.iter_mut().filter_map(|receiver| receiver.template.as_mut()) {
             *template = REDACTED.to_owned();
         }
+        settings.hooks.iter_mut().for_each(|hook| hook.redact(REDACTED));
         // Settings hold only strings, numbers, lists and maps with string keys, so this cannot fail.
         let mut settings = serde_json::to_value(settings).unwrap_or_default();
         // The body of a webhook may contain a routing key.
@@ -183,6 +184,9 @@ mod tests {
         let mut settings = settings("custom = [{ id = 'custom-a', http.url = 'http://ups/ok?n=$node&key=hunter2' }]");
         settings.notify =
             toml::from_str("webhook = [{name = 'a', url_env = 'U', template = 'hunter2'}]").expect("TOML");
+        let hook =
+            "name = 'a'\npre.job = {command = ['hunter2'], env.A = 'hunter2'}\npost.http.url = 'https://a/hunter2'";
+        settings.hooks.push(toml::from_str(hook).expect("TOML"));
         settings.alerts.alertmanager = "https://me:hunter2@alerts:9093/prefix".to_owned();
         settings.action.pod.command = ["ipmitool", "-P", "hunter2"].map(str::to_owned).to_vec();
         let template = Some(r#"{"routing_key": "hunter2"}"#.to_owned());

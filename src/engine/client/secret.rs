@@ -20,3 +20,11 @@ pub(crate) async fn read(what: &str, source: &SecretSource) -> Result<SecretStri
         trimmed => Ok(SecretString::from(trimmed.to_owned())),
     }
 }
+
+/// Reads a secret that need not be configured.
+pub(crate) async fn read_optional(what: &str, source: Option<SecretSource>) -> Result<Option<SecretString>, String> {
+    match source {
+        Some(source) => read(what, &source).await.map(Some),
+        None => Ok(None),
+    }
+}

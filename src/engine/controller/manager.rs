@@ -14,6 +14,7 @@ use tracing::Instrument as _;
 
 use super::dns::DnsWatch;
 use super::evictions::Evictions;
+use super::hook_calls::HookCalls;
 use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
 use super::recorder::{Recorder, Sinks};
@@ -182,6 +183,7 @@ where
                 cached: None,
                 awaits: None,
                 rejection: None,
+                hook_calls: HookCalls::new(Arc::clone(&wake)),
             };
             let (turns, finished_signal) = (Arc::clone(turns), Arc::clone(finished_signal));
             let (node, term) = (&record.spec.node_name, self.guard.term().0);

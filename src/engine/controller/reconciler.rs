@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use super::cached_facts::CachedFacts;
 use super::dns::DnsWatch;
 use super::evictions::{Evictions, MAX_GATE_AGE, SendContext};
+use super::hook_calls::HookCalls;
 use super::outbox::Outbox;
 use super::pods::PodWatch;
 use super::recorder::Recorder;
@@ -107,6 +108,8 @@ pub struct Reconciler<O, F, R> {
     pub(super) awaits: Option<DrainTriggers>,
     /// The pod that the API server keeps rejecting.
     pub(super) rejection: Option<Rejection>,
+    /// The HTTP calls of hooks.
+    pub(super) hook_calls: HookCalls,
 }
 
 /// Returns the exponential backoff delays. There is no jitter, because each Maintenance has one writer and simulations
@@ -157,7 +160,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         let lost = self.guard.child_token();
         let (ports, guard, clock) = (Arc::clone(&self.ports), self.guard.clone(), self.clock.clone());
         let (evictions, pods, triggers) = (self.evictions.clone(), self.pods.clone(), self.triggers.clone());
-        let dns = self.dns.clone();
+        let (dns, hook_calls) = (self.dns.clone(), self.hook_calls.clone());
         let max_parallel = self.settings.run.parallel_evictions;
         let context = SendContext {
             fenced: &ports.fenced,
@@ -174,6 +177,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             never = evictions.send(&context) => match never {},
             never = pods.run(&clock, &triggers) => match never {},
             never = dns.run(&clock) => match never {},
+            never = hook_calls.run(&guard, &clock) => match never {},
         }
     }
 
@@ -339,6 +343,10 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 continue;
             }
             self.evictions.wait_until_idle().await;
+            if let Effect::CallHook(attempt) = effect {
+                self.hook_calls.submit(&self.settings, record, attempt);
+                continue;
+            }
             if matches!(effect, Effect::CreateActionPod { .. }) && !self.is_unchanged(record).await {
                 return Some(Requeue::Retry);
             }
@@ -439,6 +447,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             dns: dns.as_ref(),
             outage: self.guard.availability().outage,
             rejection: self.rejection.as_ref(),
+            hook_response: self.hook_calls.response().as_ref(),
             now: self.clock.now(),
         })
     }

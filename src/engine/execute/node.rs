@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 /// Returns the merge patch for an effect, or `None` if the effect does not change a node.
 pub(super) fn patch(effect: &Effect) -> Option<Value> {
+    let (label, value) = names::LABEL_EXCLUDED;
     match effect {
         Effect::Cordon { resource_version, owner, .. } => {
             let owner = serde_json::to_string(owner).ok()?;
@@ -26,6 +27,19 @@ pub(super) fn patch(effect: &Effect) -> Option<Value> {
         Effect::DropOwner { resource_version, cleanup, .. } => Some(release_patch(resource_version, cleanup)),
         Effect::MarkVerified { resource_version, boot_id, at, .. } => {
             Some(verified_patch(resource_version, boot_id, *at))
+        }
+        Effect::ExcludeFromLoadBalancers { resource_version, .. } => Some(json!({"metadata": {
+            "resourceVersion": resource_version,
+            "annotations": {names::ANNOTATION_EXCLUDED: "true"},
+            "labels": {label: value},
+        }})),
+        Effect::IncludeInLoadBalancers { resource_version, removes_label, .. } => {
+            let mut metadata =
+                json!({"resourceVersion": resource_version, "annotations": {names::ANNOTATION_EXCLUDED: null}});
+            if *removes_label {
+                metadata["labels"] = json!({label: null});
+            }
+            Some(json!({"metadata": metadata}))
         }
         _ => None,
     }

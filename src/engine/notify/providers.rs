@@ -23,6 +23,7 @@ use serde_json::Value;
 use super::queues::Notification;
 
 pub use webhook::check_templates;
+pub(crate) use webhook::headers as webhook_headers;
 
 /// The protocol of one kind of receiver.
 pub(super) trait Provider: Sync {

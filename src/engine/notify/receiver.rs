@@ -14,7 +14,8 @@ use secrecy::{ExposeSecret, SecretString};
 
 use super::providers::{self, Context, Reply, Secrets};
 use super::queues::{Notification, NotificationSender};
-use crate::client::{HttpClient, causes, read_body, secret};
+use crate::client::secret::{self, read_optional};
+use crate::client::{HttpClient, causes, read_body};
 
 /// Timeout of one request. Standard Webhooks recommends 15 to 30 seconds.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -149,13 +150,6 @@ impl Receiver {
             headers: read_optional("headers", settings.headers_file.clone().map(SecretSource::File)).await?,
             template: read_optional("template", settings.template_file.clone().map(SecretSource::File)).await?,
         })
-    }
-}
-
-async fn read_optional(what: &str, source: Option<SecretSource>) -> Result<Option<SecretString>, String> {
-    match source {
-        Some(source) => secret::read(what, &source).await.map(Some),
-        None => Ok(None),
     }
 }
 

@@ -109,6 +109,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("create", "events", "maint", "Events about maint-state, when the persisted cluster state changes"),
     ("create", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_retried`"),
     ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_retried`"),
+    ("create", "jobs", "maint-hooks", "a hook: case `hooks` on real nodes"),
+    ("delete", "jobs", "maint-hooks", "a hook that times out: case `hooks` on real nodes"),
     ("patch", "events", "", "a repeated Event, such as a run that is Held twice"),
     ("patch", "daemonsets", "kube-system", "kured's lock: a withdrawn grant, in `kured::whatever_breaks_between_them`"),
 ];

@@ -58,7 +58,7 @@ fn kustomize(resources: &[&str], components: &[&str]) -> Objects {
 
 fn all_switches() -> Value {
     let on = json!({"enabled": true});
-    json!({"kured": on, "monitoring": on, "actions": on, "canary": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
+    json!({"kured": on, "monitoring": on, "actions": on, "canary": on, "hooks": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn the_chart_equals_the_kustomize_paths() {
         (json!({}), kustomize(&["base"], &[])),
         (
             all_switches(),
-            kustomize(&["base", "actions", "canary", "coredns-floor", "monitoring"], &["kured", "pod-log"]),
+            kustomize(&["base", "actions", "canary", "hooks", "coredns-floor", "monitoring"], &["kured", "pod-log"]),
         ),
     ];
     for (mut values, mut expected) in rows {
@@ -204,6 +204,7 @@ fn bad_values_are_rejected() {
         (json!({"config": {"gates": {"gitops": false}}}), "gitops"),
         (json!({"configToml": "mode ="}), "configToml is not valid TOML"),
         (json!({"config": {"canary": {"enabled": true}}}), "set canary.enabled=true"),
+        (json!({"configToml": "[[hooks]]\npost.job.image = 'i'"}), "set hooks.enabled=true"),
         (json!({"secrets": {"a": "b"}, "existingSecret": "own"}), "either secrets or existingSecret"),
         (
             json!({"actions": {"enabled": true, "namespace": "kube-system"}}),

@@ -6,7 +6,7 @@ use super::kured::url_problem;
 use super::{Violations, path};
 use crate::config::{HttpAuth, ReceiverKind, ReceiverSettings, Settings};
 
-const TWO_CREDENTIALS: &str = "has both `bearer_token_file` and `basic_auth_file`, expected at most one";
+pub(super) const TWO_CREDENTIALS: &str = "has both `bearer_token_file` and `basic_auth_file`, expected at most one";
 
 /// Checks each receiver's name and keys.
 pub(super) fn receivers(settings: &Settings) -> Violations {
@@ -71,7 +71,7 @@ fn problems(kind: ReceiverKind, receiver: &ReceiverSettings) -> Vec<(Option<&'st
     found
 }
 
-const fn has_two_credentials(auth: &HttpAuth) -> bool {
+pub(super) const fn has_two_credentials(auth: &HttpAuth) -> bool {
     auth.bearer_token_file.is_some() && auth.basic_auth_file.is_some()
 }
 

@@ -167,6 +167,9 @@ fn the_reviewed_permissions_follow_the_settings() {
     setup.settings.namespace = "ops".to_owned();
     setup.settings.matrix.probe = crate::matrix::Probe::PodLog;
     setup.settings.canary.enabled = true;
+    assert!(!needs(&setup, "create jobs of API group batch in maint-hooks"));
+    setup.settings.hooks.push(toml::from_str("post.job.image = 'i'").expect("a hook"));
+    assert!(needs(&setup, "create jobs of API group batch in maint-hooks"));
     assert!(needs(&setup, "create configmaps in ops") && needs(&setup, "create pods in maint-canary"));
     assert!(needs(&setup, "get pods/log in maint-probe") && !needs(&setup, "get nodes/proxy"));
 }

@@ -76,6 +76,21 @@ impl Scene {
             }
             Effect::CreateCanaryPod { name, mark, .. } => self.create_canary(name, mark)?,
             Effect::DeleteCanaryPod { uid, .. } => self.delete_canary(uid),
+            Effect::CreateHookJob(attempt) => self.create_hook_job(attempt),
+            Effect::DeleteHookJob { name, .. } => self.delete_hook_job(name),
+            Effect::CallHook(attempt) => self.call_hook(attempt),
+            Effect::ExcludeFromLoadBalancers { node, resource_version } => {
+                self.guard(node, resource_version)?;
+                self.label_excluded(Some(names::LABEL_EXCLUDED.1));
+                self.annotate(node, names::ANNOTATION_EXCLUDED, Some("true".to_owned()));
+            }
+            Effect::IncludeInLoadBalancers { node, resource_version, removes_label } => {
+                self.guard(node, resource_version)?;
+                if *removes_label {
+                    self.label_excluded(None);
+                }
+                self.annotate(node, names::ANNOTATION_EXCLUDED, None);
+            }
             Effect::SetLock(set) => {
                 Self::assert_lock_change_is_allowed(set);
                 let found = self.world.of(SourceId::DaemonSets).iter_mut().find(|one| {

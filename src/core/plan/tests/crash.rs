@@ -23,7 +23,8 @@ fn crash_points(acts: usize) -> Vec<Crash> {
 #[test]
 fn result_is_the_same_after_any_crash() {
     let mut points = 0;
-    for row in ROWS.iter().filter(|row| row.events.is_empty()).chain(WITHOUT_EVENTS).chain(super::canary::PASSES) {
+    let rows = ROWS.iter().filter(|row| row.events.is_empty()).chain(WITHOUT_EVENTS).chain(super::canary::PASSES);
+    for row in rows.chain(super::hooks::CRASHED) {
         let mut baseline = Simulation::new((row.spec)());
         (row.setup)(&mut baseline.scene);
         let mut before = Vec::new();

@@ -82,6 +82,8 @@ const fn cases(outcome: Outcome) -> &'static [Case] {
         ],
         Outcome::NotVerified => &[(reboot, healthy, &[(Returning, 0, break_path), (Held, 0, lose_the_reason)], nothing)],
         Outcome::NotSettled => &[(reboot, healthy, &[(Settling, 0, other_down)], repair)],
+        Outcome::PreHookFailed => &[(reboot, super::hooks::pre_fails, &[], super::hooks::repair)],
+        Outcome::PostHookFailed => &[(reboot, super::hooks::post_fails, &[], super::hooks::repair)],
         Outcome::AcceptedUnproven => &[(reboot, does_not_reboot, &[(Held, 1, cancel_accept)], nothing)],
     }
 }

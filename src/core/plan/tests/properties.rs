@@ -43,6 +43,7 @@ fn recover_and_finish(sim: &mut Simulation) {
         repair_path,
         kured_is_quick,
         kured_needs_reboot,
+        super::hooks::heal,
     ] {
         heal(sim);
     }
@@ -80,6 +81,7 @@ proptest! {
         kured in any::<bool>(),
         stays_away in any::<bool>(),
         canary in proptest::option::of(proptest::sample::select(vec![PASSING, CanaryBehavior::Counts("Failed", 0), CanaryBehavior::NeverPulls])),
+        hooks in proptest::option::of(proptest::sample::select(super::hooks::SETUPS)),
         events in proptest::collection::vec((0..25_usize, 0..EVENTS.len()), 0..9),
     ) {
         let mut sim = Simulation::new(SPECS[which]());
@@ -91,6 +93,9 @@ proptest! {
         }
         if let Some(fate) = canary {
             super::canary::enable_canary(&mut sim.scene, fate);
+        }
+        if let Some(setup) = hooks {
+            setup(&mut sim.scene);
         }
         if stays_away {
             stays_down(&mut sim.scene);

@@ -141,6 +141,7 @@ impl Simulation {
             dns: dns.as_ref(),
             outage: self.scene.outage,
             rejection: self.scene.rejection.as_ref(),
+            hook_response: self.scene.hooks.response.as_ref(),
             now: self.scene.now,
         };
         let decided = step(&input);
@@ -202,6 +203,7 @@ impl Simulation {
 
     fn next_leader(&mut self) {
         self.scene.term += 1;
+        self.scene.hooks.response = None;
         self.dns = DnsTracker::default();
         self.scene.answers = EvictionHistory::default();
         self.scene.now = later(self.scene.now, 35);
@@ -273,13 +275,14 @@ impl Simulation {
             }
         }
         self.check_grant(record, &was, is);
+        self.scene.check_hooks(decided);
         let ends = is.phase.get().expect("a phase");
         if was.committed_at.is_some() && matches!(ends, Phase::Failed | Phase::Cancelled) && !before.is_terminal() {
             let may = ["NodeReplaced", "AcceptedUnproven"];
             assert!(may.contains(&is.outcome.as_str()), "after commit it ended {ends} {}", is.outcome);
         }
         if ends == Phase::Held && before != Phase::Held {
-            assert!(before.is_committed(), "held before commit, from {before}");
+            assert!(before.is_committed() || is.outcome == "PostHookFailed", "held before commit, from {before}");
         }
         if ends.is_terminal() && !before.is_terminal() {
             let through =
@@ -386,6 +389,7 @@ impl Simulation {
         let pods = self.scene.world.of(SourceId::ActionPods).len();
         assert_eq!(pods, 0, "{row}: an action pod is left\n{}", self.describe());
         assert!(self.scene.world.of(SourceId::CanaryPods).is_empty(), "{row}: a canary is left\n{}", self.describe());
+        self.scene.assert_hooks_are_reverted(row);
         if self.scene.kured.is_some() {
             let lock = self.scene.lock_value();
             assert!(lock["maint"].is_null(), "{row}: maint's lock entry is left: {lock}\n{}", self.describe());

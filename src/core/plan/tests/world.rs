@@ -106,6 +106,7 @@ pub(super) struct Scene {
     pub placement: Option<LeaderPlacement>,
     pub outage: Option<Outage>,
     pub rejection: Option<Rejection>,
+    pub hooks: super::hooks::fake::Hooks,
     version: u64,
     boots: u64,
 }
@@ -168,6 +169,7 @@ impl Scene {
             placement: None,
             outage: None,
             rejection: None,
+            hooks: super::hooks::fake::Hooks::default(),
             version: 1,
             boots: 0,
         }
@@ -181,6 +183,8 @@ impl Scene {
         let mut facts = Facts::default();
         facts.fill(&mut reader);
         facts.canary_pods = reader.list(&crate::facts::CanaryPod::SPEC);
+        facts.hook_jobs = reader.list(&crate::facts::Job::HOOKS);
+        facts.hook_pods = reader.list(&crate::facts::Pod::HOOKS);
         let pods = |id| {
             if self.cluster.unreadable.contains(&id) {
                 return Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: self.now };
@@ -246,6 +250,7 @@ impl Scene {
     // --- scheduled events ---
 
     pub(super) fn tick(&mut self) {
+        self.end_hook_pods();
         loop {
             // Process events in time order, including those that they schedule.
             let due = self.scheduled.iter().enumerate().filter(|(_, (at, _))| *at <= self.now);

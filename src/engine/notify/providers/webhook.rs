@@ -4,7 +4,7 @@ use maint_core::config::Settings;
 use maint_core::report::delivery::{Attempt, Layout, Origin, fit, layout, verbatim};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
-use secrecy::ExposeSecret;
+use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
 use super::signature::{sign, webhook_id};
@@ -25,18 +25,8 @@ impl Provider for Webhook {
             None => event(notification, origin, layout).to_string(),
         };
         let mut request = Request::post(secrets.url.clone(), "application/json", body);
-        if let Some(lines) = &secrets.headers {
-            request.headers.extend(parse_headers(lines.expose_secret())?);
-        }
-        let (id, timestamp) = (webhook_id(&notification.entry.id), context.now.as_second());
-        let mut standard = vec![("webhook-id", id.clone()), ("webhook-timestamp", timestamp.to_string())];
-        if let Some(key) = &secrets.key {
-            let signature = sign(key, &id, timestamp, request.body.as_bytes()).map_err(|error| error.to_string())?;
-            standard.push(("webhook-signature", signature));
-        }
-        for (name, value) in standard {
-            request.headers.insert(name, HeaderValue::from_str(&value).map_err(|error| error.to_string())?);
-        }
+        let (id, timestamp) = (&notification.entry.id, context.now.as_second());
+        request.headers.extend(headers(id, timestamp, &request.body, secrets.key.as_ref(), secrets.headers.as_ref())?);
         Ok(Some(request))
     }
 
@@ -48,6 +38,27 @@ impl Provider for Webhook {
             _ => reply.retry(None),
         }
     }
+}
+
+/// The headers of the standard, signed if there is a `key`, and the `Name: value` lines of `extra`.
+pub(crate) fn headers(
+    id: &str,
+    timestamp: i64,
+    body: &str,
+    key: Option<&SecretString>,
+    extra: Option<&SecretString>,
+) -> Result<HeaderMap, String> {
+    let mut headers = parse_headers(extra.map_or("", |lines| lines.expose_secret()))?;
+    let id = webhook_id(id);
+    let mut standard = vec![("webhook-id", id.clone()), ("webhook-timestamp", timestamp.to_string())];
+    if let Some(key) = key {
+        let signature = sign(key, &id, timestamp, body.as_bytes()).map_err(|error| error.to_string())?;
+        standard.push(("webhook-signature", signature));
+    }
+    for (name, value) in standard {
+        headers.insert(name, HeaderValue::from_str(&value).map_err(|error| error.to_string())?);
+    }
+    Ok(headers)
 }
 
 /// Renders each template of the configuration with a sample notification.

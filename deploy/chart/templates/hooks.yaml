@@ -1,0 +1,3 @@
+{{- if .Values.hooks.enabled }}
+{{ include "maint.namespace" (list $ "maint-hooks" "baseline") }}
+{{- end }}

@@ -1,0 +1,30 @@
+# Generated from src/core/rbac.rs by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: maint
+  namespace: maint-hooks
+  labels:
+    app.kubernetes.io/part-of: maint
+rules:
+  # the Jobs of hooks; they can use every Secret and service account in this namespace
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [create, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: maint
+  namespace: maint-hooks
+  labels:
+    app.kubernetes.io/part-of: maint
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: maint
+subjects:
+  - kind: ServiceAccount
+    name: maint
+    namespace: maint

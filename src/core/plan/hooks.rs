@@ -1,0 +1,175 @@
+//! Hooks: the pre steps run in order at the end of Cordoning, and the post steps in reverse order before a run ends
+//! (`runbooks/decisions/0035-hooks.md`).
+//!
+//! Every way out of a run passes [`must_revert`]. A post step that has failed for good holds the run, also from
+//! BackingOut. The other post steps run first.
+
+mod attempt;
+mod job;
+mod load_balancers;
+
+use super::held;
+use super::run::{FAST_POLL_SECONDS, Run, Target};
+use crate::api::record::{HeldFrom, HookRecord, HookStage, HookState, HookStepRecord, MaintenanceStatus};
+use crate::api::{Outcome, Phase};
+use crate::config::{Hook, HookStep, Severity};
+use crate::facts::Node;
+use crate::mutant;
+
+pub use attempt::{HookAttempt, HookResponse};
+pub(super) use attempt::{delete_failed_jobs, evaluate};
+
+/// Cordoning: whether the drain may start. Otherwise a hook is running, or the run backs out.
+pub(super) fn prepare(run: &mut Run<'_>, node: &Node) -> bool {
+    if !load_balancers::exclude(run, node) {
+        return false;
+    }
+    if run.status.hooks.is_empty() {
+        let scope = &run.input.record.spec.scope;
+        let selected = run.input.settings.hooks.iter().filter(|hook| hook.applies(scope, &node.metadata.labels));
+        run.status.hooks = selected.map(new_record).collect();
+    }
+    mutant!(SkipsPreHooks => return true);
+    for index in 0..run.status.hooks.len() {
+        let hook = &mut run.status.hooks[index];
+        let Some(pre) = hook.pre.as_ref().filter(|pre| pre.state() != HookState::Passed) else {
+            hook.started = true;
+            continue;
+        };
+        if matches!(pre.state(), HookState::Waiting | HookState::Running) {
+            attempt::advance(run, index, HookStage::Pre);
+        } else {
+            let why = format!("pre-hook {} failed: {}", hook.name, pre.message);
+            run.back_out(Outcome::PreHookFailed, Phase::Failed, why);
+        }
+        return false;
+    }
+    true
+}
+
+fn new_record(hook: &Hook) -> HookRecord {
+    let waiting = |_: &HookStep| HookStepRecord { state: HookState::Waiting.into(), ..HookStepRecord::default() };
+    let (pre, post) = (hook.pre.as_ref().map(waiting), hook.post.as_ref().map(waiting));
+    HookRecord { name: hook.name.clone(), started: false, pre, post }
+}
+
+/// Whether every pre step has passed and no post step has started. kured can commit a run during its rollback and then
+/// release its lock, which leads back to Acting.
+pub(super) fn are_in_effect(status: &MaintenanceStatus) -> bool {
+    mutant!(SkipsPreHooks => return true);
+    status.hooks.iter().all(|hook| {
+        hook.pre.as_ref().is_none_or(|pre| pre.state() == HookState::Passed)
+            && hook.post.as_ref().is_none_or(|post| post.attempt == 0)
+    })
+}
+
+/// Whether the next step must read the Jobs and pods of hooks.
+pub(super) fn has_active_job(status: &MaintenanceStatus) -> bool {
+    status.hooks.iter().flat_map(HookRecord::steps).any(|(_, step)| step.is_active() && !step.job.is_empty())
+}
+
+/// The hooks whose post step is due and has not started.
+pub(super) fn outstanding(status: &MaintenanceStatus) -> Vec<&str> {
+    let is_due = |hook: &&HookRecord| hook.started && post_state(hook) == Some(HookState::Waiting);
+    status.hooks.iter().filter(is_due).map(|hook| hook.name.as_str()).collect()
+}
+
+fn post_state(hook: &HookRecord) -> Option<HookState> {
+    hook.post.as_ref().map(HookStepRecord::state)
+}
+
+/// The step of a hook that the end of the run waits for.
+fn unfinished_step(run: &Run<'_>, hook: &HookRecord) -> Option<HookStage> {
+    let is_pre_active = hook.pre.as_ref().is_some_and(|pre| pre.is_active() && !attempt::cannot_stop(run, pre));
+    match post_state(hook) {
+        _ if !hook.started => None,
+        Some(HookState::Passed | HookState::Failed | HookState::Accepted) => None,
+        _ if is_pre_active => Some(HookStage::Pre),
+        Some(_) => Some(HookStage::Post),
+        None => None,
+    }
+}
+
+/// Whether the run may not end yet. `node` is `None` if the node is gone.
+pub(super) fn must_revert(run: &Run<'_>, node: Option<&Node>) -> bool {
+    mutant!(SkipsPostHooks if run.status.phase == Phase::BackingOut => return false);
+    let is_open = |hook: &HookRecord| unfinished_step(run, hook).is_some() || has_failed(hook);
+    node.is_some_and(load_balancers::is_excluded_by_maint) || run.status.hooks.iter().any(is_open)
+}
+
+fn has_failed(hook: &HookRecord) -> bool {
+    post_state(hook) == Some(HookState::Failed)
+}
+
+/// Takes the next step that [`must_revert`] waits for. The caller checks the halt.
+pub(super) fn revert(run: &mut Run<'_>, node: Option<&Node>) {
+    if let Some(node) = node.filter(|node| load_balancers::is_excluded_by_maint(node)) {
+        return load_balancers::include(run, node);
+    }
+    let mut reversed = run.status.hooks.iter().enumerate().rev();
+    match reversed.find_map(|(index, hook)| Some((index, unfinished_step(run, hook)?))) {
+        Some((index, HookStage::Pre)) => attempt::abort(run, index),
+        Some((index, HookStage::Post)) => attempt::advance(run, index, HookStage::Post),
+        None => hold(run),
+    }
+}
+
+fn hold(run: &mut Run<'_>) {
+    let describe = |hook: &HookRecord| Some(format!("post-hook {} failed: {}", hook.name, hook.post.as_ref()?.message));
+    let failed = run.status.hooks.iter().rev().filter(|hook| has_failed(hook));
+    let mut clauses: Vec<String> = failed.filter_map(describe).collect();
+    let from = HeldFrom { phase: run.status.phase.clone(), outcome: run.status.outcome.clone() };
+    if from.phase == Phase::BackingOut {
+        clauses.push(format!("the run was ending with {}: {}", from.outcome, run.status.ends_because));
+    }
+    // An earlier `cancel --accept` must not accept this failure.
+    run.acknowledge_cancel();
+    let accepted_by = run.status.accepted_by.clone();
+    run.hold(Outcome::PostHookFailed.as_str(), Severity::Critical, clauses.join("; "));
+    (run.status.accepted_by, run.status.held_from) = (accepted_by, Some(from));
+}
+
+/// Held because of a post step: `resume` tries it again, and `--accept` continues without it.
+pub(super) fn step_while_held(run: &mut Run<'_>, from: HeldFrom) {
+    let node = match run.target() {
+        Target::Found(node) => Some(node),
+        Target::Gone => None,
+        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
+    };
+    if run.waits_for_unhalt("held") {
+        return;
+    }
+    let phase = from.phase.get().unwrap_or(Phase::Verifying);
+    let cancel = run.new_cancel().filter(|command| command.accept);
+    if let (Some(command), Some(node)) = (&cancel, node)
+        && phase != Phase::BackingOut
+    {
+        accept(run, &command.by);
+        return held::accept_cancel(run, node, &command.by);
+    }
+    let Some(command) = cancel.or_else(|| run.new_resume()) else { return };
+    run.acknowledge_cancel();
+    run.acknowledge_resume();
+    let what = if command.accept {
+        accept(run, &command.by);
+        "continuing without the post-hook"
+    } else {
+        attempt::reset_failed(run);
+        "retrying the post-hook"
+    };
+    let findings = std::mem::take(&mut run.status.findings);
+    run.status.outcome = from.outcome;
+    run.enter(phase, format!("{} resumed the run: {what}", command.by));
+    run.status.findings = findings;
+}
+
+fn accept(run: &mut Run<'_>, by: &str) {
+    let mut warnings = Vec::new();
+    for hook in run.status.hooks.iter_mut().filter(|hook| has_failed(hook)) {
+        hook.post.iter_mut().for_each(|post| post.state = HookState::Accepted.into());
+        warnings.push(format!("post-hook {} failed, and {by} accepted that", hook.name));
+    }
+    for warning in warnings {
+        run.warn(warning);
+    }
+}
