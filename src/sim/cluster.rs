@@ -9,6 +9,7 @@ mod cnpg;
 mod controllers;
 pub mod fixture;
 mod garbage;
+pub(crate) mod jobs;
 pub mod longhorn;
 mod nodes;
 mod observe;
@@ -90,6 +91,8 @@ pub enum ClusterEvent {
     Act(ObjectKey, String),
     /// A controller reconciles its Deployment, ReplicaSet, StatefulSet or DaemonSet.
     Workload(ObjectKey),
+    /// The Job controller reconciles the Job of a hook.
+    Job(ObjectKey),
     /// The disruption controller reconciles all budgets.
     Budgets,
     /// The EndpointSlice controller reconciles all Services.
@@ -353,11 +356,14 @@ fn is_rejected(state: &State, new: &Value) -> bool {
 
 /// Whether the component that handles an event is down.
 const fn is_stopped(state: &State, due: &ClusterEvent) -> bool {
-    use ClusterEvent::{Autoscalers, Budgets, Garbage, Schedule, Slices, Taints, Workload};
+    use ClusterEvent::{Autoscalers, Budgets, Garbage, Job, Schedule, Slices, Taints, Workload};
     matches!(
         (state.settings.outage, due),
         (Some(Outage::Scheduler), Schedule)
-            | (Some(Outage::ControllerManager), Workload(_) | Budgets | Slices | Autoscalers | Garbage | Taints(_))
+            | (
+                Some(Outage::ControllerManager),
+                Workload(_) | Job(_) | Budgets | Slices | Autoscalers | Garbage | Taints(_)
+            )
     )
 }
 
@@ -409,6 +415,7 @@ fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) ->
         ClusterEvent::Operator(key) => operator::reconcile(store, key),
         ClusterEvent::Act(key, uid) => pods::run_action(state, store, key, uid),
         ClusterEvent::Workload(key) => controllers::workload(state, store, key),
+        ClusterEvent::Job(key) => jobs::reconcile(store, key, now),
         ClusterEvent::Budgets => controllers::budgets(store, now),
         ClusterEvent::Slices => controllers::slices(store),
         ClusterEvent::Autoscalers => autoscaler::reconcile(store, now),

@@ -6,6 +6,7 @@
 mod actions;
 mod commands;
 mod handover;
+mod hooks;
 mod kured;
 mod leadership;
 mod nodes;
@@ -260,6 +261,10 @@ pub const INVARIANTS: &[Invariant] = &[
         "no drain starts that cannot finish, or whose pods or volumes cannot recover", recovery::recoverable_at_start),
     always("S24", "no-outage-by-eviction",
         "the last Ready pod of a replicated workload is not evicted", recovery::no_outage_by_eviction),
+    always("S30", "pre-hooks-first",
+        "no pod is evicted and no action starts before the pre-hooks have passed", hooks::pre_hooks_first),
+    always("S31", "post-hooks-follow",
+        "a started pre-hook stops, and its post-hook passes, before the run ends", hooks::post_hooks_follow),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -333,6 +338,8 @@ mod tests {
         ("report-is-true", window_report::tests::REPORT_IS_TRUE),
         ("recoverable-at-start", recovery::tests::RECOVERABLE_AT_START),
         ("no-outage-by-eviction", recovery::tests::NO_OUTAGE_BY_EVICTION),
+        ("pre-hooks-first", hooks::tests::PRE_HOOKS_FIRST),
+        ("post-hooks-follow", hooks::tests::POST_HOOKS_FOLLOW),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),

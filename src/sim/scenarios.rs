@@ -10,6 +10,7 @@
 pub mod defaults;
 mod drains;
 mod end;
+mod hooks;
 pub mod inject;
 pub mod kured;
 mod people;
@@ -29,6 +30,7 @@ use jiff::Timestamp;
 
 pub use drains::DRAINS;
 pub use end::FinalState;
+pub use hooks::HOOKS;
 pub use people::Person;
 pub use replica::FakeReceiver;
 pub use runner::{Setup, Simulation, SimulationResult};

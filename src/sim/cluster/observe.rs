@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use maint_core::api::names::HOOKS;
 use serde_json::Value;
 
 use super::fixture::METRICS_SERVER;
@@ -31,6 +32,7 @@ pub fn triggered_events(
             found.extend((key.name == METRICS_SERVER).then_some((settings.reaction, ClusterEvent::Autoscalers)));
             found
         }
+        ("batch", "jobs") if key.namespace == HOOKS => vec![(settings.reaction, ClusterEvent::Job(key.clone()))],
         ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, ClusterEvent::Database(key.clone()))],
         ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, ClusterEvent::Budgets)],
         ("", "services") => vec![(settings.slice_lag, ClusterEvent::Slices)],

@@ -25,7 +25,12 @@ fn schedulable(node: &Value) -> bool {
 fn selects(pod: &Value, node: &Value) -> bool {
     let wanted = pod.at("/spec/nodeSelector").and_then(Value::as_object);
     let labels = node.at("/metadata/labels");
-    wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
+    // Of node affinity, only the exclusion of nodes by name is modeled.
+    let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let field = &required["nodeSelectorTerms"][0]["matchFields"][0];
+    let is_named = field["values"].as_array().is_some_and(|names| names.contains(&node["metadata"]["name"]));
+    !(is_named && field["operator"] == "NotIn")
+        && wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
 }
 
 /// Checks required anti-affinity by hostname: no pod in the same namespace that matches a term is on the node.

@@ -36,6 +36,9 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::IgnoresHold, Plain("on-hold"), 1),
     search(Mutant::LeavesTheCordon, Plain("back-out"), 1),
     search(Mutant::UncordonsForeign, Plain("was-cordoned"), 1),
+    // Hooks.
+    search(Mutant::SkipsPreHooks, Plain("hooks"), 1),
+    search(Mutant::SkipsPostHooks, Plain("pre-hook-hangs"), 1),
     // Pods.
     search(Mutant::CordonOnlyEvicts, Plain("cordon-only"), 1),
     search(Mutant::EvictsByName, Plain("drain"), 1),

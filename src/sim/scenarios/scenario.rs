@@ -57,7 +57,12 @@ impl Scenario {
 
     /// Finds a scenario by name.
     pub fn named(name: &str) -> Option<&'static Self> {
-        SCENARIOS.iter().chain(UNATTENDED).chain(super::DRAINS).find(|scenario| scenario.name == name)
+        SCENARIOS
+            .iter()
+            .chain(UNATTENDED)
+            .chain(super::DRAINS)
+            .chain(super::HOOKS)
+            .find(|scenario| scenario.name == name)
     }
 }
 

@@ -6,6 +6,7 @@ mod delivery;
 mod drain_speed;
 mod drains;
 mod frozen;
+mod hooks;
 mod queries;
 mod request_counts;
 mod scenarios;

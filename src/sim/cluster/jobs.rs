@@ -1,0 +1,69 @@
+//! A fake Job controller for the Jobs of hooks, and the commands of their pods.
+//!
+//! A Job has one pod and no retry. The command `true` succeeds, `false` fails, and any other one never ends.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+
+use super::{ClusterEvent, Write};
+use crate::apiserver::{ObjectKey, Store, object};
+
+/// How often an unfinished Job is reconciled.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Whether a pod has succeeded or failed.
+pub fn has_ended(pod: &Value) -> bool {
+    matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
+}
+
+/// Advances a Job, or collects the pod of a deleted one.
+pub fn reconcile(store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
+    let pod_key = ObjectKey::pod(&key.namespace, &format!("{}-0", key.name));
+    let Some(job) = store.object(key) else { return vec![Write::Delete(pod_key)] };
+    if object::is_true(job, "Complete") || object::is_true(job, "Failed") {
+        return Vec::new();
+    }
+    let finish = |condition: &str, reason: &str| {
+        let mut new = Value::clone(job);
+        object::set_condition(&mut new, condition, "True", reason, "", now);
+        Write::Put(key.clone(), new)
+    };
+    let limit = job["spec"]["activeDeadlineSeconds"].as_i64().map(SignedDuration::from_secs);
+    let age = object::time(job, "/metadata/creationTimestamp").map(|created| now.duration_since(created));
+    let is_late = limit.is_some() && age >= limit;
+    let write = match store.object(&pod_key) {
+        Some(pod) if object::text(pod, "/status/phase") == "Succeeded" => {
+            Some(finish("Complete", "CompletionsReached"))
+        }
+        Some(pod) if has_ended(pod) => Some(finish("Failed", "BackoffLimitExceeded")),
+        // The condition follows the end of the pod.
+        Some(_) if is_late => Some(Write::Delete(pod_key)),
+        None if is_late => Some(finish("Failed", "DeadlineExceeded")),
+        Some(pod) => run_command(pod).map(|ended| Write::Put(pod_key, ended)),
+        None => Some(Write::Create(new_pod(job, &pod_key))),
+    };
+    write.into_iter().chain([Write::Later(PERIOD, ClusterEvent::Job(key.clone()))]).collect()
+}
+
+fn new_pod(job: &Value, key: &ObjectKey) -> Value {
+    let template = &job["spec"]["template"];
+    let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": object::name(job), "uid": object::uid(job),
+        "controller": true});
+    json!({"apiVersion": "v1", "kind": "Pod", "spec": template["spec"], "metadata": {"name": key.name,
+        "namespace": key.namespace, "labels": template["metadata"]["labels"], "ownerReferences": [owner]}})
+}
+
+/// The pod after its command, if that ends now.
+fn run_command(pod: &Value) -> Option<Value> {
+    let (phase, code) = match (object::text(pod, "/status/phase"), object::text(pod, "/spec/containers/0/command/0")) {
+        ("Running", "true") => ("Succeeded", 0),
+        ("Running", "false") => ("Failed", 1),
+        _ => return None,
+    };
+    let mut new = pod.clone();
+    let container = json!({"name": "hook", "restartCount": 0, "state": {"terminated": {"exitCode": code}}});
+    new["status"] = json!({"phase": phase, "containerStatuses": [container]});
+    Some(new)
+}
