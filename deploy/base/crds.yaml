@@ -71,7 +71,7 @@ spec:
                 - by
                 type: object
               approved:
-                description: Records that a user approved the maintenance.
+                description: "In mode `approve`: allows an unattended request to start on this boot, in the open window or else the next one."
                 nullable: true
                 properties:
                   accept:
@@ -126,6 +126,10 @@ spec:
                 - at
                 - by
                 type: object
+              cause:
+                description: "What made an unattended request: `user`, `annotation`, `condition`, `label` or `uptime`. Not set for kured."
+                nullable: true
+                type: string
               claimed:
                 description: Set by the client that runs the command, so that the command runs at most once.
                 nullable: true
@@ -271,6 +275,10 @@ spec:
               rule: >-
                 has(self.bootID) == has(oldSelf.bootID) && (!has(self.bootID) || self.bootID ==
                 oldSelf.bootID)
+            - message: spec.cause is immutable
+              rule: >-
+                has(self.cause) == has(oldSelf.cause) && (!has(self.cause) || self.cause ==
+                oldSelf.cause)
             - message: spec.claimed can be set only once
               rule: "!has(oldSelf.claimed) || (has(self.claimed) && self.claimed == oldSelf.claimed)"
             - message: spec.actionDone can be set only once
@@ -306,6 +314,71 @@ spec:
                       The kubelet's reason, such as Error or ImagePullBackOff; Rejected if the API
                       server did not create the pod.
                     type: string
+                type: object
+              approval:
+                description: "In mode `approve`: whether the request is approved, and for what."
+                nullable: true
+                properties:
+                  approvedFor:
+                    description: >-
+                      The ID of the window occurrence that this approval is for. Empty if it is for
+                      none.
+                    type: string
+                  bootID:
+                    description: The boot ID that this approval is for.
+                    type: string
+                  handled:
+                    description: The last `spec.approved` that was handled. Each is valid at most once.
+                    nullable: true
+                    properties:
+                      accept:
+                        description: "For `resume` and `cancel`: continue without verifying the node."
+                        type: boolean
+                      at:
+                        description: When the command was issued, RFC 3339 UTC.
+                        type: string
+                      by:
+                        description: Who issued the command.
+                        type: string
+                      exitCode:
+                        description: "For `actionDone`: the exit code of the failed command."
+                        format: int64
+                        nullable: true
+                        type: integer
+                      failed:
+                        description: "For `actionDone`: the external command failed."
+                        type: boolean
+                    required:
+                    - at
+                    - by
+                    type: object
+                  notifiedFor:
+                    description: >-
+                      The ID of the last window occurrence for which maint notified that it needs an
+                      approval.
+                    type: string
+                  valid:
+                    default: false
+                    description: Whether `spec.approved` is valid for `window` and the node's current boot.
+                    type: boolean
+                  window:
+                    description: The window in which the request can start next. Unset if none is scheduled.
+                    nullable: true
+                    properties:
+                      endsAt:
+                        description: When the window closed.
+                        type: string
+                      opening:
+                        description: "ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`."
+                        type: string
+                      startsAt:
+                        description: When the window opened, RFC 3339 UTC.
+                        type: string
+                    required:
+                    - endsAt
+                    - opening
+                    - startsAt
+                    type: object
                 type: object
               baseline:
                 description: >-
@@ -997,6 +1070,14 @@ spec:
                     default: ""
                     description: Kernel version at the start.
                     type: string
+                  members:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: >-
+                      The number of the node's pods in each workload, budget and database at the
+                      start. Set only if runs may overlap.
+                    type: object
                   staticPods:
                     description: "`namespace/name` of the static pods that were Ready at the start."
                     items:
@@ -1082,7 +1163,9 @@ spec:
                       description: A stable ID that receivers can use to drop duplicates.
                       type: string
                     kind:
-                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix`, `incident` or `halt`."
+                      description: >-
+                        The subject, such as `started`, `go`, `backed-out`, `held`, `finished` or
+                        `report`.
                       type: string
                     lastError:
                       description: The last delivery error, with secrets removed.
@@ -1153,6 +1236,9 @@ spec:
               phase:
                 default: ""
                 description: The phase of the run. Empty means Pending.
+                type: string
+              pool:
+                description: The node's pool, if it has one. Fixed when the run starts.
                 type: string
               progressMark:
                 description: What was unhealthy at the last check in Settling. A change counts as progress.
@@ -1346,7 +1432,7 @@ spec:
                 - round
                 type: object
               kind:
-                description: "`window`, `post-check`, `sweep` or `halt`."
+                description: "`window`, `post-check`, `sweep`, `halt`, `dns` or `breaker`."
                 type: string
               window:
                 description: The window occurrence that the report covers. Set for kind `window`.
@@ -1568,7 +1654,9 @@ spec:
                       description: A stable ID that receivers can use to drop duplicates.
                       type: string
                     kind:
-                      description: "`started`, `go`, `backed-out`, `held`, `finished`, `report`, `post-check`, `matrix`, `incident` or `halt`."
+                      description: >-
+                        The subject, such as `started`, `go`, `backed-out`, `held`, `finished` or
+                        `report`.
                       type: string
                     lastError:
                       description: The last delivery error, with secrets removed.
@@ -1718,6 +1806,12 @@ spec:
                     record:
                       description: Name of the Maintenance.
                       type: string
+                    request:
+                      description: >-
+                        Who or what requested the reboot and why. Not set for kured's requests and
+                        manual runs.
+                      nullable: true
+                      type: string
                     seconds:
                       description: Seconds from the cordon to the end of the run, or to the time of the report.
                       format: int64
@@ -1766,6 +1860,12 @@ spec:
                       type: string
                     record:
                       description: Name of the Maintenance.
+                      type: string
+                    request:
+                      description: >-
+                        Who or what requested the reboot and why. Not set for kured's requests and
+                        manual runs.
+                      nullable: true
                       type: string
                     wouldHaveStarted:
                       description: The run would have started if the mode had not been `observe`.

@@ -447,7 +447,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
-  # halt, unhalt and notify test
+  # halt, unhalt, breaker reset and notify test
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [maint-control]
