@@ -62,17 +62,13 @@ pub(super) fn start_time(
         return StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) };
     }
     let pool = input.facts.nodes.named(node).and_then(|node| settings.pool_of(node));
-    let mut begins = in_windows(settings, pool, at, is_window_blocked(findings));
-    let obstacle = match settings.mode {
-        Mode::Observe => Some("nothing starts automatically in mode observe"),
-        Mode::Approve if !is_approved => Some("it needs an approval first"),
-        Mode::Approve | Mode::Auto => None,
+    let begins = in_windows(settings, pool, at, is_window_blocked(findings));
+    let message = match settings.mode {
+        Mode::Observe => format!("{}; however, nothing starts automatically in mode observe", begins.message),
+        Mode::Approve if !is_approved && begins.when != Begin::Never => format!("with an approval, {}", begins.message),
+        Mode::Approve | Mode::Auto => return begins,
     };
-    if let Some(obstacle) = obstacle {
-        begins.by_itself = false;
-        begins.message = format!("{}; however, {obstacle}", begins.message);
-    }
-    begins
+    StartTime { by_itself: false, message, ..begins }
 }
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.

@@ -74,3 +74,12 @@ fn a_node_that_repeats_does_not_starve_either() {
         assert_eq!(Repeats::of(&facts, now()).rank("worker1") > Rank::default(), goes_last, "{turns}");
     }
 }
+
+#[test]
+fn retention_keeps_the_runs_that_show_it() {
+    let weekly = [("Succeeded", 900, 800), ("Succeeded", 799, 600), ("Succeeded", 599, 400), ("Pending", 399, 399)];
+    let (facts, mut settings) = (facts([&weekly, &[], &[]]), crate::config::Settings::default());
+    settings.retention.days = 7;
+    let expired = crate::retention::expired_runs(&facts, &settings, now());
+    assert_eq!(expired.iter().map(|run| run.metadata.name.as_str()).collect::<Vec<_>>(), ["worker1-900"]);
+}

@@ -183,6 +183,13 @@ fn observe_mode_reports_what_would_have_started() {
 }
 
 #[test]
+fn approve_mode_reports_what_was_not_approved() {
+    let records = [request("n1", Some("ApprovalRequired")), request("n3", Some("Slow"))];
+    assert_eq!(summary("approve", &records)[0], "waiting info: 2 nodes waiting (n1, n3)");
+    assert!(report("approve", &records).outbox[0].text.ends_with("\nmaint approve n1"));
+}
+
+#[test]
 fn a_window_before_the_installation_is_not_covered() {
     let ran = in_window(started_run("n1", "01:15:00", "Succeeded", "Proven"));
     let rows = [
