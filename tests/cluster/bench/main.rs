@@ -1,4 +1,4 @@
-//! Benchmarks maint's drain and matrix on a real control plane. All cells share one cluster and run one at a time.
+//! Benchmarks maint's drain, matrix and rolling reboot on a real control plane. All cells share one cluster and run one at a time.
 
 #![allow(
     clippy::disallowed_methods,
@@ -9,6 +9,7 @@
     reason = "the harness drives real processes in real time, prints its progress and keeps its methods uniform"
 )]
 
+mod fleet;
 mod matrix;
 
 use std::future::Future;
@@ -41,6 +42,7 @@ fn main() -> ExitCode {
         .collect();
     trials.push(trial(&cluster, "growth".to_string(), true, |c| Box::pin(memory::growth(c))));
     trials.push(trial(&cluster, "matrix-3x1000".to_string(), true, |c| Box::pin(matrix::thousand_nodes(c))));
+    trials.push(trial(&cluster, "fleet".to_string(), true, |c| Box::pin(fleet::roll(c))));
     // Runs last and without a reset, which would take longer than shutting the cluster down.
     trials.push(trial(&cluster, "large-cluster".to_string(), false, |c| Box::pin(memory::large_cluster(c))));
     trials::run(arguments, &cluster, trials, || {})

@@ -24,7 +24,7 @@ const CHECK: Limit = Limit::seconds("check", 300);
 /// Runs one sweep while no API server is connected to a kubelet, then another through the gate.
 pub async fn thousand_nodes(cluster: Arc<Cluster>) -> Result<()> {
     let measured = async {
-        let _kwok = kwok::start(&cluster).await?;
+        let _kwok = kwok::start(&cluster, (0..kwok::NODES).map(kwok::node).collect()).await?;
         sweep(&cluster).await?;
         gate(&cluster).await
     }

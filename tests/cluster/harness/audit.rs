@@ -78,7 +78,8 @@ impl Entry {
         })
     }
 
-    fn succeeded(&self) -> bool {
+    /// Whether the request completed with a status of 2xx.
+    pub fn succeeded(&self) -> bool {
         self.stage == "ResponseComplete" && (200..300).contains(&self.code)
     }
 

@@ -1,4 +1,4 @@
-//! Adds about a thousand nodes that kwok fakes in the hub. Each has its own address, Lease and kubelet port.
+//! Adds up to about a thousand nodes that kwok fakes in the hub. Each has its own address, Lease and kubelet port.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -11,7 +11,7 @@ use super::process::{Process, Spec};
 use super::wait::{self, Limit};
 use super::{Cluster, objects};
 
-/// 1,000 together with the three test nodes.
+/// The most nodes: 1,000 together with the three test nodes.
 pub const NODES: u16 = 997;
 const RANGE: &str = "10.78.0.0/16";
 const ALL: &str = "/api/v1/nodes?labelSelector=test%3Dkwok";
@@ -28,12 +28,13 @@ pub fn has(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V4(ip) if (address(0)..address(NODES)).contains(&ip))
 }
 
-/// Builds kwok if needed, starts it, and waits until its nodes are Ready.
-pub async fn start(cluster: &Cluster) -> Result<Process> {
+/// Builds kwok if needed, starts it, creates these [nodes](node), and waits until they are Ready.
+pub async fn start(cluster: &Cluster, nodes: Vec<Value>) -> Result<Process> {
     let program = tokio::task::spawn_blocking(Binaries::kwok).await??;
     cluster.network.route_to_hub(RANGE)?;
     let client = &cluster.client(1).await?;
-    let create = |index| async move { client.create("/api/v1/nodes", &node(index)).await.map(drop) };
+    let create = |node: Value| async move { client.create("/api/v1/nodes", &node).await.map(drop) };
+    let count = nodes.len();
     let arguments = vec![
         format!("HOME={}", cluster.folder().display()),
         program.display().to_string(),
@@ -49,11 +50,11 @@ pub async fn start(cluster: &Cluster) -> Result<Process> {
     let spec =
         Spec { name: "kwok".into(), namespace: cluster.hub_path(), hostname: None, program: "env".into(), arguments };
     let mut process = Process::spawn(&spec, &cluster.run)?;
-    stream::iter(0..NODES).map(create).buffer_unordered(4).try_collect::<()>().await?;
+    stream::iter(nodes).map(create).buffer_unordered(4).try_collect::<()>().await?;
     ensure!(process.exited().is_none(), "kwok exited, see {}", cluster.run.log("kwok").display());
     wait::until(READY, "kwok's nodes to be Ready", || async {
         let ready = client.list(ALL).await?.iter().filter(|node| objects::is_true(node, "Ready")).count();
-        ensure!(ready == usize::from(NODES), "{ready} are Ready");
+        ensure!(ready == count, "{ready} are Ready");
         Ok(Some(()))
     })
     .await?;
@@ -66,7 +67,8 @@ pub async fn remove(cluster: &Cluster) -> Result<()> {
     wait::until(READY, "kwok's nodes to go", || async { client.delete(ALL, None).await.map(Some) }).await
 }
 
-fn node(index: u16) -> Value {
+/// A node, counted from 0. Only pods that tolerate the taint `kwok` are scheduled on it.
+pub fn node(index: u16) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Node",
         "metadata": { "name": format!("kwok-{index:03}"), "labels": { "test": "kwok" } },
