@@ -27,8 +27,8 @@ Exit codes of sim:
 #[derive(Debug, Args)]
 #[command(after_long_help = EXITS)]
 pub struct Sim {
-    /// Number of simulations, with consecutive seeds; with 1, the timeline is printed
-    #[arg(long, value_name = "COUNT", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
+    /// Number of simulations, with consecutive seeds; with 1, the timeline is printed. Family `year` defaults to 2
+    #[arg(long, value_name = "COUNT", default_value_t = 1000, default_value_if("family", "year", "2"), value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     nights: u64,
     /// First seed
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]

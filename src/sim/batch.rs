@@ -17,7 +17,8 @@ pub use tally::Tally;
 
 use crate::faults::{Family, FaultKind};
 use crate::scenarios::kured::simulate_random;
-use crate::scenarios::{SimulationResult, Transport, kured, round};
+use crate::scenarios::year::{Period, Site, YearResult};
+use crate::scenarios::{SimulationResult, Transport, kured, round, year};
 use crate::trace::Step;
 
 /// How many steps the details show up to a violation.
@@ -58,6 +59,10 @@ pub fn simulate(transport: Transport, case: &SimulationCase, with_details: bool)
             let round = runtime.block_on(round::simulate(transport, &shape, &plan));
             outcome(case, with_details, check::round(&round), round.ends(), round, round::RoundResult::details)
         }
+        None if case.family == Family::Year => {
+            let result = runtime.block_on(year::simulate(transport, Site::of(case.seed), &Period::ALL, &case.year()));
+            year_outcome(case, with_details, result)
+        }
         None => {
             let result = runtime.block_on(simulate_random(transport, &case.chaos()));
             outcome(case, with_details, check::kured(&result), result.ends(), result, kured::KuredResult::details)
@@ -87,6 +92,15 @@ fn outcome<E>(
         hits: result.kinds,
         details: timeline.unwrap_or_default(),
     }
+}
+
+/// The same for a year, which keeps its history only where a check failed.
+fn year_outcome(case: &SimulationCase, with_details: bool, result: YearResult) -> Outcome {
+    let failures = check::year(&result);
+    let timeline = (with_details || !failures.is_empty())
+        .then(|| format!("{}\n{}", result.details(), last_steps(&result.failed_history.steps, &failures)));
+    let YearResult { ends, kinds: hits, hash, steps, seconds, .. } = result;
+    Outcome { case: case.clone(), ends, failures, hits, hash, steps, seconds, details: timeline.unwrap_or_default() }
 }
 
 /// The last writes up to the first violation. Empty if there is no violation.

@@ -303,6 +303,15 @@ impl World {
         self.apply(inner, &boot, writes, now);
     }
 
+    /// Renews the nodes' Leases after a time in which the world did not run, before the node controller sees their age.
+    pub fn resume(&mut self, inner: &mut Inner, now: Timestamp) {
+        let nodes: Vec<String> = inner.store.all("", "nodes").map(|node| object::name(node).to_owned()).collect();
+        for due in nodes.into_iter().map(ClusterEvent::Kubelet) {
+            let writes = fire(&mut self.state, &inner.store, &due, now);
+            self.apply(inner, &due, writes, now);
+        }
+    }
+
     /// Brings a node back with a new boot ID.
     pub fn power_on(&mut self, node: &str, now: Timestamp) {
         self.schedule(now, Duration::ZERO, ClusterEvent::Boot(node.to_owned()));

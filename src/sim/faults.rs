@@ -160,6 +160,11 @@ impl Faults {
         self.script.insert((client.to_owned(), k), fault);
     }
 
+    /// Sets the probabilities of request faults.
+    pub fn on_requests(&mut self, chances: Chances) {
+        self.chances = chances;
+    }
+
     /// Sets the probabilities of eviction faults.
     pub fn on_evictions(&mut self, chances: Chances) {
         self.evictions = chances;

@@ -5,6 +5,7 @@
 
 mod actions;
 mod commands;
+mod fleet;
 mod handover;
 mod hooks;
 mod kured;
@@ -18,6 +19,7 @@ mod rest;
 mod run;
 #[cfg(test)]
 mod testing;
+mod unattended;
 mod verification;
 pub(crate) mod views;
 mod window;
@@ -25,11 +27,14 @@ mod window_report;
 mod write_rate;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::config::Settings;
+use maint_core::config::{Mode, Pool, Settings};
 use serde_json::Value;
+
+pub use unattended::Breaker;
 
 use crate::apiserver::ObjectKey;
 use crate::trace::{Step, Trace};
@@ -45,6 +50,8 @@ pub type Objects = BTreeMap<ObjectKey, Arc<Value>>;
 pub struct Occurrence {
     /// The ID, which also names its report.
     pub id: String,
+    /// The name of its window.
+    pub window: String,
     /// When it opens.
     pub starts: Timestamp,
     /// When it closes.
@@ -56,6 +63,10 @@ pub struct Occurrence {
 pub struct Rules {
     /// `max_unavailable`
     pub max_unavailable: usize,
+    /// `max_nodes_per_window`
+    pub max_nodes_per_window: u32,
+    /// `[[pools]]`
+    pub pools: Vec<Pool>,
     /// Nodes that `ignore_nodes` leaves out of the count.
     pub ignored_nodes: Vec<String>,
     /// The only replica may drain its own node.
@@ -71,6 +82,12 @@ pub struct Rules {
     pub service_prefix: String,
     /// The window occurrences during the simulation.
     pub occurrences: Vec<Occurrence>,
+    /// The blackouts, if the simulation knows them independently of maint.
+    pub blackouts: Vec<Range<Timestamp>>,
+    /// The circuit breaker before the first step.
+    pub breaker: Breaker,
+    /// Whether the mode is `approve`.
+    pub needs_approval: bool,
     /// `expected_duration_seconds`
     pub expected: SignedDuration,
     /// Strings that must never be written anywhere.
@@ -81,6 +98,8 @@ impl Default for Rules {
     fn default() -> Self {
         Self {
             max_unavailable: 1,
+            max_nodes_per_window: 1,
+            pools: Vec::new(),
             ignored_nodes: Vec::new(),
             allow_self: false,
             keeps_last_replicas: true,
@@ -88,6 +107,9 @@ impl Default for Rules {
             notice: SignedDuration::ZERO,
             service_prefix: "maint".to_owned(),
             occurrences: Vec::new(),
+            blackouts: Vec::new(),
+            breaker: Breaker::default(),
+            needs_approval: false,
             expected: SignedDuration::ZERO,
             secrets: Vec::new(),
         }
@@ -102,15 +124,29 @@ impl Rules {
         let occurrences = settings.schedule().ended(since, until).into_iter();
         Self {
             max_unavailable: usize::try_from(settings.limits.max_unavailable).unwrap_or(usize::MAX),
+            max_nodes_per_window: settings.max_nodes_per_window,
+            pools: settings.pools.clone(),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
             occurrences: occurrences
-                .map(|one| Occurrence { id: one.id(), starts: one.starts_at, ends: one.ends_at })
+                .map(|one| Occurrence { id: one.id(), window: one.window, starts: one.starts_at, ends: one.ends_at })
                 .collect(),
+            breaker: Breaker::new(settings.breaker.max_failed_runs),
+            needs_approval: settings.mode == Mode::Approve,
             expected: SignedDuration::from_secs(settings.expected_duration_seconds),
             ..Self::default()
         }
+    }
+
+    /// The occurrences in which a node may be maintained.
+    pub fn occurrences_of<'a>(
+        &'a self,
+        objects: &Objects,
+        node: &str,
+    ) -> impl Iterator<Item = &'a Occurrence> + use<'a> {
+        let windows = fleet::pool_of(self, objects, node).map_or(&[][..], |pool| pool.windows.as_slice());
+        self.occurrences.iter().filter(move |one| windows.is_empty() || windows.contains(&one.window))
     }
 
     /// Whether maint performed a step.
@@ -261,10 +297,20 @@ pub const INVARIANTS: &[Invariant] = &[
         "no drain starts that cannot finish, or whose pods or volumes cannot recover", recovery::recoverable_at_start),
     always("S24", "no-outage-by-eviction",
         "the last Ready pod of a replicated workload is not evicted", recovery::no_outage_by_eviction),
-    always("S30", "pre-hooks-first",
+    always("S25", "pre-hooks-first",
         "no pod is evicted and no action starts before the pre-hooks have passed", hooks::pre_hooks_first),
-    always("S31", "post-hooks-follow",
+    always("S26", "post-hooks-follow",
         "a started pre-hook stops, and its post-hook passes, before the run ends", hooks::post_hooks_follow),
+    always("S27", "blackout-respected", "no unattended run starts or acts during a blackout", unattended::blackout_respected),
+    always("S28", "breaker-respected",
+        "no unattended run starts while the circuit breaker is open", unattended::breaker_respected),
+    always("S29", "approval-respected",
+        "in mode approve, a run needs an approval for its boot and its window", unattended::approval_respected),
+    always("S30", "one-zone-at-a-time", "the runs of a pool are in one zone at a time", fleet::one_zone_at_a_time),
+    always("S31", "canary-first", "a pool's first run in a window succeeds before the next starts", fleet::canary_first),
+    always("S32", "pace-limited", "the nodes per window and a pool's soak are respected", fleet::pace_limited),
+    always("S33", "parallel-runs-independent",
+        "a server's run is alone, and two runs share no volume or database", fleet::parallel_runs_independent),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -314,6 +360,7 @@ mod tests {
     /// Handwritten valid and invalid histories for each invariant.
     const CASES: &[(&str, &[Row])] = &[
         ("max-unavailable", nodes::tests::MAX_UNAVAILABLE),
+        ("max-unavailable", fleet::tests::POOL_LIMIT),
         ("inside-window", window::tests::INSIDE_WINDOW),
         ("gates-pass-at-handover", handover::tests::GATES_PASS_AT_HANDOVER),
         ("unknown-never-passes", actions::tests::UNKNOWN_NEVER_PASSES),
@@ -340,6 +387,13 @@ mod tests {
         ("no-outage-by-eviction", recovery::tests::NO_OUTAGE_BY_EVICTION),
         ("pre-hooks-first", hooks::tests::PRE_HOOKS_FIRST),
         ("post-hooks-follow", hooks::tests::POST_HOOKS_FOLLOW),
+        ("blackout-respected", unattended::tests::BLACKOUT_RESPECTED),
+        ("breaker-respected", unattended::tests::BREAKER_RESPECTED),
+        ("approval-respected", unattended::tests::APPROVAL_RESPECTED),
+        ("one-zone-at-a-time", fleet::tests::ONE_ZONE_AT_A_TIME),
+        ("canary-first", fleet::tests::CANARY_FIRST),
+        ("pace-limited", fleet::tests::PACE_LIMITED),
+        ("parallel-runs-independent", fleet::tests::PARALLEL_RUNS_INDEPENDENT),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),

@@ -1,7 +1,8 @@
 //! Simulations: real maint replicas on the simulated cluster, with users and faults.
 //!
 //! `runner` runs every simulation. Each family supplies a [`Setup`], a script and its own view of the final state:
-//! [`scenario`] maintains one node, [`kured`] lets kured reboot three, and [`round`] works through a random cluster.
+//! [`scenario`] maintains one node, [`kured`] lets kured reboot three, [`round`] works through a random cluster, and
+//! [`year`] leaves a cluster alone for a year.
 //!
 //! Only the connection is replaced: election, observer, reconcilers, writer and delivery are the production code. The
 //! [`Transport`] selects the real client or typed ports. For a given transport, the same seed and plan produce the same
@@ -23,6 +24,7 @@ pub mod scenario;
 #[cfg(test)]
 mod tests;
 mod transport;
+pub mod year;
 
 use std::time::Duration;
 

@@ -9,6 +9,7 @@ use crate::invariants::{Violation, evictions_of};
 use crate::scenarios::SimulationResult;
 use crate::scenarios::kured::{KuredResult, NODES, Run};
 use crate::scenarios::round::RoundResult;
+use crate::scenarios::year::YearResult;
 
 /// A failed check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -131,4 +132,10 @@ pub(super) fn kured(result: &KuredResult) -> Vec<FailedCheck> {
 pub(super) fn round(round: &RoundResult) -> Vec<FailedCheck> {
     let left = round.end.left.iter().map(|what| FailedCheck::end("invalid end state", what.clone()));
     round.violations.iter().map(FailedCheck::broken).chain(left).collect()
+}
+
+/// All failed checks of a year.
+pub(super) fn year(year: &YearResult) -> Vec<FailedCheck> {
+    let problems = year.problems.iter().map(|what| FailedCheck::end("invalid year", what.clone()));
+    year.violations.iter().map(FailedCheck::broken).chain(problems).collect()
 }

@@ -9,6 +9,7 @@ use crate::random::Random;
 use crate::scenarios::inject::workloads::{WorkloadFault, distinct};
 use crate::scenarios::kured::Chaos;
 use crate::scenarios::round::Shape;
+use crate::scenarios::year::Site;
 use crate::scenarios::{Plan, SCENARIOS, Scenario};
 
 /// The probability, per thousand, that an applicable fault kind is enabled.
@@ -53,9 +54,11 @@ impl SimulationCase {
             Family::Plain => random.pick(&SCENARIOS.iter().map(|scenario| scenario.name).collect::<Vec<_>>()),
             Family::Drains => random.pick(DRAINED),
             Family::Kured | Family::Rounds => None,
+            Family::Year => Some(Site::of(seed).name()),
         };
         let kinds = match family {
             Family::Kured => Chaos::of(seed).faults(),
+            Family::Year => FaultKind::ALL.iter().copied().filter(|kind| kind.families().contains(&family)).collect(),
             _ => swarm(family, &mut random),
         };
         Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds }
@@ -101,6 +104,13 @@ impl SimulationCase {
             .collect();
         let chaos = Duration::from_secs(120 + random.below(300));
         (shape, Plan { chances, chaos, events, ..self.base_plan() })
+    }
+
+    /// The plan of a year, which injects the faults while runs are in flight.
+    pub(crate) fn year(&self) -> Plan {
+        let chances = Chances::drawn(4, || 2).only(|kind| self.kinds.contains(&kind));
+        let events = self.kinds.iter().copied().filter(|kind| kind.class() == Class::Event).collect();
+        Plan { chances, events, ..self.base_plan() }
     }
 
     /// A plan with only the seed and the conditions.

@@ -22,7 +22,7 @@ fn all_families_pass_and_cover_every_fault_kind() {
     if sample::is_full() {
         assert_eq!(tally.missed(), Vec::new());
     }
-    assert_eq!(tally.simulations.len(), Family::ALL.len());
+    assert!(tally.simulations.keys().eq(Family::ALL.iter().filter(|family| **family != Family::Year)));
 }
 
 /// Regression seeds and the bugs they exposed. A seed reproduces its simulation only while maint sends the same

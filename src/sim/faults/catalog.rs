@@ -2,7 +2,7 @@
 //!
 //! To add a fault, add a row here and implement its effect in the place that its [`Class`] names.
 
-/// A family of simulations that a seed can select.
+/// A family of simulations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Family {
     /// A user or a program requests maintenance of one node.
@@ -13,11 +13,13 @@ pub enum Family {
     Kured,
     /// Maintains every node of a random cluster with active storage, database and autoscaler.
     Rounds,
+    /// A year of unattended maintenance. No seed selects it, because it takes much longer than the others.
+    Year,
 }
 
 impl Family {
     /// All families.
-    pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds];
+    pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds, Self::Year];
 
     /// Finds a family by name.
     pub fn named(name: &str) -> Option<Self> {
@@ -31,11 +33,12 @@ impl Family {
             Self::Drains => "drains",
             Self::Kured => "kured",
             Self::Rounds => "rounds",
+            Self::Year => "year",
         }
     }
 }
 
-use Family::{Drains, Kured, Plain, Rounds};
+use Family::{Drains, Kured, Plain, Rounds, Year};
 
 /// How a fault takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,16 +93,16 @@ macro_rules! catalog {
 
 catalog! {
     // maint's requests.
-    Conflict, "conflict", Request, [Plain, Drains, Kured, Rounds], "a write is rejected with 409";
+    Conflict, "conflict", Request, [Plain, Drains, Kured, Rounds, Year], "a write is rejected with 409";
     Throttled, "throttled", Request, [Plain, Drains, Kured, Rounds], "429 with Retry-After";
     Internal, "internal-error", Request, [Plain, Drains, Kured, Rounds], "500: etcd timed out";
     Unavailable, "unavailable", Request, [Plain, Drains, Kured, Rounds], "503";
     GatewayTimeout, "gateway-timeout", Request, [Plain, Drains, Kured, Rounds], "504";
     LostRequest, "lost-request", Request, [Plain, Drains, Kured, Rounds], "the connection breaks before the request arrives";
-    LostAnswer, "lost-answer", Request, [Plain, Drains, Kured, Rounds], "the connection breaks after the request took effect";
+    LostAnswer, "lost-answer", Request, [Plain, Drains, Kured, Rounds, Year], "the connection breaks after the request took effect";
     HangBefore, "hang-before", Request, [Plain, Drains, Kured, Rounds], "a request hangs without taking effect";
     HangAfter, "hang-after", Request, [Plain, Drains, Kured, Rounds], "a request takes effect and then hangs";
-    Delay, "delay", Request, [Plain, Drains, Kured, Rounds], "a response is delayed by up to five seconds";
+    Delay, "delay", Request, [Plain, Drains, Kured, Rounds, Year], "a response is delayed by up to five seconds";
     // maint's evictions.
     EvictionThrottled, "eviction-throttled", Request, [Drains], "an eviction gets a 429 that no budget caused";
     EvictionTimeout, "eviction-timeout", Request, [Drains], "an eviction gets a 504";
@@ -121,10 +124,10 @@ catalog! {
     WebhookStays, "webhook-stays", Initial, [Drains], "a webhook always denies evictions of a pod";
     EndingNamespace, "ending-namespace", Event, [Drains], "a namespace is deleted while it has a pod on the target";
     // maint's replicas, API servers and paths.
-    KillReplica, "kill-replica", Event, [Plain, Drains, Kured, Rounds], "a maint replica dies";
-    FreezeReplica, "freeze-replica", Event, [Plain, Drains, Kured, Rounds], "a maint replica freezes for longer than its lease";
+    KillReplica, "kill-replica", Event, [Plain, Drains, Kured, Rounds, Year], "a maint replica dies";
+    FreezeReplica, "freeze-replica", Event, [Plain, Drains, Kured, Rounds, Year], "a maint replica freezes for longer than its lease";
     CutServer, "cut-server", Event, [Plain, Drains, Kured, Rounds], "an API server refuses connections, or accepts them and hangs";
-    DropWatches, "drop-watches", Event, [Plain, Drains, Kured], "an API server closes all watches";
+    DropWatches, "drop-watches", Event, [Plain, Drains, Kured, Year], "an API server closes all watches";
     UnreadyServer, "unready-server", Event, [Plain, Drains], "an API server reports that it is not ready";
     StaleCache, "stale-cache", Event, [Plain, Drains], "the cache and the watches of an API server stop updating";
     Compacted, "compacted", Event, [Plain, Drains], "the history is compacted, so older watches get a 410";
@@ -218,7 +221,7 @@ impl Family {
                 F::Ghost, F::Foreign, F::Garbage, F::Format, F::NoAnswer, F::Down, F::KillReplica, F::FreezeReplica,
                 F::DropWatches, F::Cordons, F::Uncordons, F::Cancels, F::Halts, F::Holds,
             ],
-            Rounds => &[],
+            Rounds | Year => &[],
         };
         let rest = F::ALL.iter().filter(|kind| kind.is_event_of(self) && !first.contains(kind));
         first.iter().chain(rest).copied().collect()

@@ -59,11 +59,27 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     };
     // Conditions report on a run, as its status does, and continue during a halt.
     let nodes = changes(step, "", "nodes")
-        .filter(|_| step.subresource != "status")
+        .filter(|change| !sets_only_own_conditions(change))
         .map(|change| change.key.name.as_str())
         .filter(|node| !cancelled(node));
     found.extend(nodes.map(|node| format!("node {node} was written")));
     found
+}
+
+/// Whether a change to a node affects nothing but the conditions that maint reports.
+fn sets_only_own_conditions(change: &Change) -> bool {
+    const OWN: [&str; 4] = ["MaintenancePlanned", "MaintenanceInProgress", "DrainInProgress", "Drained"];
+    let rest = |node: &Arc<Value>| {
+        let mut node = Value::clone(node);
+        for bookkeeping in ["resourceVersion", "managedFields"] {
+            object::map(&mut node, "metadata").remove(bookkeeping);
+        }
+        if let Some(conditions) = node.pointer_mut("/status/conditions").and_then(Value::as_array_mut) {
+            conditions.retain(|one| !(OWN.contains(&object::text(one, "/type")) && one["reason"] == "MaintRun"));
+        }
+        node
+    };
+    change.before.as_ref().map(rest) == change.after.as_ref().map(rest)
 }
 
 /// `overrides-limited`: no override bypasses a halt, a hold, the limit on unavailable nodes, or etcd quorum.
@@ -99,6 +115,15 @@ pub(super) mod tests {
     use super::super::testing::{HistoryBuilder, Row};
     use crate::apiserver::{ObjectKey, object};
     use serde_json::json;
+
+    /// Sets a condition of a node a minute after a halt.
+    fn set_condition(history: &mut HistoryBuilder, kind: &str, reason: &str) {
+        history.halt();
+        history.wait(60);
+        history.edit("maint-1", "n1", |node| {
+            object::set_condition(node, kind, "True", reason, "", jiff::Timestamp::UNIX_EPOCH);
+        });
+    }
 
     pub(crate) const HALT_RESPECTED: &[Row] = &[
         ("no halt", false, |history| {
@@ -160,6 +185,9 @@ pub(super) mod tests {
             history.wait(60);
             history.uncordon("n1");
         }),
+        ("maint's own condition", false, |history| set_condition(history, "MaintenanceInProgress", "MaintRun")),
+        ("the kubelet's condition", true, |history| set_condition(history, "Ready", "MaintRun")),
+        ("a condition in another client's name", true, |history| set_condition(history, "Drained", "Other")),
         ("marked as verified", true, |history| {
             history.halt();
             history.wait(60);

@@ -190,7 +190,7 @@ pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: 
     let active = views::records(objects).filter(|one| views::in_flight(one) && object::uid(one) != object::uid(record));
     unavailable.extend(active.map(|one| object::text(one, "/spec/nodeName")).filter(|name| *name != node));
     let mut found = Vec::new();
-    if unavailable.len() >= rules.max_unavailable {
+    if super::fleet::is_at_limit(rules, objects, node, unavailable.iter().copied()) {
         found.push(("exclusive", format!("these nodes are unavailable: {unavailable:?}")));
     }
     let locks = views::all(objects, "apps", "daemonsets").flat_map(|(_, set)| views::locks(set));

@@ -57,7 +57,7 @@ pub fn max_unavailable(rules: &Rules, history: &History) -> Vec<Violation> {
         }
         let mut touched: Vec<(String, &str)> = Vec::new();
         if ours {
-            touched.extend(started(step).map(|node| (node, "put under maintenance")));
+            touched.extend(views::started(step).map(|run| (views::node_of(run).to_owned(), "put under maintenance")));
             touched.extend(cordoned(step).map(|node| (node, "cordoned")));
             touched.extend(granted(rules, step).map(|node| (node, "granted a reboot")));
         }
@@ -69,19 +69,13 @@ pub fn max_unavailable(rules: &Rules, history: &History) -> Vec<Violation> {
                 others.extend(unavailable.noticeable(rules, step.at));
             }
             others.retain(|name| *name != node && !rules.ignored_nodes.contains(name));
-            if others.len() >= rules.max_unavailable {
+            if super::fleet::is_at_limit(rules, objects, &node, others.iter().map(String::as_str)) {
                 let what = format!("node {node} was {verb} while {others:?} were unavailable");
                 found.push(Violation { invariant: "max-unavailable", step: step.number, what });
             }
         }
     });
     found
-}
-
-/// The nodes whose run a step starts.
-fn started(step: &Step) -> impl Iterator<Item = String> {
-    let begun = changes(step, "maint.dev", "maintenances").filter(|change| views::starts_run(change));
-    begun.filter_map(|change| Some(object::text(change.after.as_ref()?, "/spec/nodeName").to_owned()))
 }
 
 /// Nodes that a step cordons.

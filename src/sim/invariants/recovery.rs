@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::handover::{CheckAt, MAX_LATENCY, missed_blockers};
-use super::views::{self, all, changes, label};
+use super::views::{self, all, changes, label, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
@@ -41,10 +41,6 @@ pub fn recoverable_at_start(rules: &Rules, history: &History) -> Vec<Violation> 
 
 fn drains(record: &Value) -> bool {
     object::text(record, "/status/strategy") == "drain"
-}
-
-fn node_of(pod: &Value) -> &str {
-    object::text(pod, "/spec/nodeName")
 }
 
 fn leases(objects: &Objects) -> impl Iterator<Item = (&ObjectKey, Timestamp)> {

@@ -1,10 +1,11 @@
 //! Builds histories by hand for the tests of the checks. Each operation is a step on a small cluster.
 
 use jiff::{SignedDuration, Timestamp};
+use maint_core::config::Settings;
 use serde_json::{Value, json};
 
 use super::views::{KURED_LOCK, OWNER};
-use super::{History, Invariant, Occurrence, Rules};
+use super::{Breaker, History, Invariant, Occurrence, Rules};
 use crate::apiserver::{Context, ObjectKey, Store, object};
 use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, fixture};
 use crate::trace::{Step, Trace};
@@ -35,6 +36,8 @@ fn stored_findings(status: &str) -> Value {
 const START: &str = "2026-11-30T02:00:00Z";
 /// The window occurrence of every test history. It lasts from 10 minutes before the start to 20 minutes after.
 pub const OCCURRENCE: &str = "night-2026-11-30";
+/// The blackout of every test history, in seconds after the start.
+pub const BLACKOUT: std::ops::Range<i64> = 7200..9000;
 /// A secret that must never be written.
 pub const SECRET: &str = "T0PSECRET";
 
@@ -86,9 +89,20 @@ impl HistoryBuilder {
 
     /// Asserts that each row violates the invariant or not, as expected.
     pub fn assert_rows(invariant: &Invariant, rows: &[Row]) {
+        let blackout = Self::at(BLACKOUT.start)..Self::at(BLACKOUT.end);
         let rules = Rules {
+            max_nodes_per_window: 2,
+            pools: Settings::parse(super::fleet::tests::POOLS, "test").expect("settings").pools,
+            blackouts: vec![blackout],
+            breaker: Breaker::new(2),
+            needs_approval: true,
             kured_queries: true,
-            occurrences: vec![Occurrence { id: OCCURRENCE.to_owned(), starts: Self::at(-600), ends: Self::at(1200) }],
+            occurrences: vec![Occurrence {
+                id: OCCURRENCE.to_owned(),
+                window: "night".to_owned(),
+                starts: Self::at(-600),
+                ends: Self::at(1200),
+            }],
             expected: SignedDuration::from_secs(300),
             secrets: vec![SECRET.to_owned()],
             ..Rules::default()
@@ -175,6 +189,11 @@ impl HistoryBuilder {
         self.step(client, step, |store, _| {
             assert!(store.edit(key, change), "{key:?} changed");
         });
+    }
+
+    /// The time of the next step.
+    pub const fn now(&self) -> Timestamp {
+        self.now
     }
 
     /// Advances time.

@@ -76,6 +76,11 @@ pub fn records(objects: &Objects) -> impl Iterator<Item = &Value> {
     all(objects, "maint.dev", "maintenances").map(|(_, record)| record)
 }
 
+/// The node of a Maintenance or a pod.
+pub fn node_of(object: &Value) -> &str {
+    object::text(object, "/spec/nodeName")
+}
+
 /// The node's Maintenance in flight.
 pub fn record_of<'a>(objects: &'a Objects, node: &str) -> Option<&'a Value> {
     records(objects).find(|record| in_flight(record) && object::text(record, "/spec/nodeName") == node)
@@ -162,6 +167,12 @@ pub fn holders(daemon_set: &Value) -> Vec<String> {
 pub fn starts_run(change: &Change) -> bool {
     let before = change.before.as_ref().map_or("Pending", |record| phase(record));
     before == "Pending" && change.after.as_ref().is_some_and(|record| in_flight(record))
+}
+
+/// The Maintenances whose run a step starts, as it wrote them.
+pub fn started(step: &Step) -> impl Iterator<Item = &Value> {
+    let starts = changes(step, "maint.dev", "maintenances").filter(|change| starts_run(change));
+    starts.filter_map(|change| change.after.as_deref())
 }
 
 /// Whether a change to a Maintenance offers its action or extends the offer.

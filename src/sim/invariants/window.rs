@@ -11,7 +11,7 @@ use crate::apiserver::{ObjectKey, object};
 /// How soon after a window occurrence ends its report must exist.
 const REPORT_DEADLINE: SignedDuration = SignedDuration::from_mins(10);
 
-/// `inside-window`: an unattended run starts inside a window with enough time left. It evicts, offers and acts only
+/// `inside-window`: an unattended run starts inside a window of its node with enough time left. It evicts, offers and acts only
 /// before its hard stop.
 pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -33,7 +33,8 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
             };
             let node = object::text(record, "/spec/nodeName");
             if starts_run(change) {
-                let open = rules.occurrences.iter().filter(|one| one.starts <= step.at && step.at < one.ends);
+                let open =
+                    rules.occurrences_of(objects, node).filter(|one| one.starts <= step.at && step.at < one.ends);
                 match open.map(|one| one.ends).max() {
                     None => bad(node, "the run started while no window was open"),
                     Some(ends) => {
@@ -118,6 +119,10 @@ pub(super) mod tests {
         }),
         ("outside", true, |history| {
             history.wait(3600);
+            history.start("n1");
+        }),
+        ("in the window of another pool", true, |history| {
+            history.edit("person", "n1", |node| node["metadata"]["labels"]["pool"] = json!("once"));
             history.start("n1");
         }),
         ("too little time left", true, |history| {

@@ -61,7 +61,7 @@ pub(super) async fn run(sim: &Simulation) {
 }
 
 /// Injects one event, and reverts it before returning.
-async fn inject(sim: &Simulation, kind: FaultKind, random: &mut Random) {
+pub(super) async fn inject(sim: &Simulation, kind: FaultKind, random: &mut Random) {
     let (client, server, node) = (random.one_of(REPLICAS), random.one_of([0, 1, 2]), random.one_of(NODES));
     let duration = seconds(random, 3, 40);
     if kind == FaultKind::RebootsUnasked && sim.with(|world, _, _| world.is_down(TARGET)) {

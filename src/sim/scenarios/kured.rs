@@ -4,7 +4,7 @@
 //! delivered.
 
 pub mod chaos;
-mod defaults;
+pub(super) mod defaults;
 mod end;
 pub mod scenario;
 

@@ -1,5 +1,6 @@
 //! Starts, kills, freezes and restarts maint replicas, as a Deployment would.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -133,7 +134,8 @@ fn start(
     incarnation: u64,
 ) -> (TaskOwner, impl Future<Output = Option<ReplicaEnd>> + use<>) {
     let cluster = &sim.cluster;
-    let seed = fnv1a(fnv1a(FNV_OFFSET, name.as_bytes()), &(sim.plan.seed ^ (incarnation << 32)).to_be_bytes());
+    let process = (incarnation << 32) ^ (sim.restarts.load(Ordering::Relaxed) << 48);
+    let seed = fnv1a(fnv1a(FNV_OFFSET, name.as_bytes()), &(sim.plan.seed ^ process).to_be_bytes());
     let (env, owner) = Env::simulated(cluster.clock().now(), seed);
     // Each replica starts with a different API server.
     let count = cluster.lock().servers.len();

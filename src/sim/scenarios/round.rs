@@ -20,6 +20,7 @@ use serde_json::Value;
 
 pub(super) use duty::RESTART;
 pub use end::{RoundEnd, RoundResult};
+pub(super) use shape::user_of;
 pub use shape::{RequestMethod, Shape};
 
 use super::{Plan, Setup, Simulation, Transport, inject, replica};

@@ -1,6 +1,7 @@
 //! The runner that all families share: setup, replicas, main loop and result.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -116,7 +117,7 @@ impl<E> SimulationResult<E> {
 /// The state from which the invariants are checked.
 pub(crate) struct Baseline {
     objects: Objects,
-    at: Timestamp,
+    pub(super) at: Timestamp,
 }
 
 /// A running simulation.
@@ -147,6 +148,8 @@ pub struct Simulation {
     pub(super) kureds: Option<Arc<Kureds<QueryService>>>,
     /// The injected events, in order.
     injected: Mutex<Vec<(Timestamp, FaultKind)>>,
+    /// How often the main loop has ended. The processes of a later one get other identities.
+    pub(super) restarts: AtomicU64,
     timing: Timing,
 }
 
@@ -188,6 +191,7 @@ impl Simulation {
             doors,
             kureds,
             injected: Mutex::default(),
+            restarts: AtomicU64::new(0),
             timing: setup.timing,
         })
     }
@@ -204,11 +208,16 @@ impl Simulation {
             () = Box::pin(self.drive(script)) => true,
             () = sleep(self.timing.limit) => false,
         };
-        // The listeners belong to processes that no longer run.
+        self.stopped();
+        self.finish(baseline, finished, end)
+    }
+
+    /// Cleans up after the main loop. The listeners belong to processes that no longer run.
+    pub(super) fn stopped(&self) {
         for name in REPLICAS {
             self.doors.iter().for_each(|doors| doors.close(name));
         }
-        self.finish(baseline, finished, end)
+        self.restarts.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Enables the plan's request faults and records the baseline.
@@ -220,7 +229,13 @@ impl Simulation {
         for (client, k, fault) in &plan.script {
             inner.faults.on_write(client, *k, *fault);
         }
-        Baseline { objects: inner.store.snapshot(), at: self.cluster.clock().now() }
+        drop(inner);
+        self.baseline()
+    }
+
+    /// The current state, as the start of a history.
+    pub(super) fn baseline(&self) -> Baseline {
+        Baseline { objects: self.cluster.lock().store.snapshot(), at: self.cluster.clock().now() }
     }
 
     /// The main loop. Runs the cluster, kured and, after the warm-up, the replicas until the script finishes.
@@ -252,13 +267,25 @@ impl Simulation {
         finished: bool,
         end: impl FnOnce(&History) -> E,
     ) -> SimulationResult<E> {
+        let rules = Rules::of(&self.settings, baseline.at);
+        self.check(rules, baseline, finished, end)
+    }
+
+    /// Like [`Self::finish`], with rules that do not follow from the settings alone.
+    pub(super) fn check<E>(
+        &self,
+        rules: Rules,
+        baseline: Baseline,
+        finished: bool,
+        end: impl FnOnce(&History) -> E,
+    ) -> SimulationResult<E> {
         let steps = self.cluster.lock().trace.take();
         let history = History { initial: baseline.objects, steps, notifications: self.mail.notifications() };
         let rules = Rules {
             kured_queries: self.kureds.is_some(),
             notice: self.timing.notice,
             secrets: vec![replica::SECRET.to_owned()],
-            ..Rules::of(&self.settings, baseline.at)
+            ..rules
         };
         let end = end(&history);
         let inner = self.cluster.lock();

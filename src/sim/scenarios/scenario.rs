@@ -297,11 +297,16 @@ async fn request_unattended(sim: &Simulation) {
 /// Adds a pod on the target whose budget allows no eviction. Its operator is expected to lift the budget but never
 /// does.
 pub(crate) fn add_blocked_database(inner: &mut Inner, now: Timestamp) {
+    add_blocked_database_on(inner, TARGET, now);
+}
+
+/// The same on any node.
+pub(super) fn add_blocked_database_on(inner: &mut Inner, node: &str, now: Timestamp) {
     let labels = json!({"app": "stubborn", "cnpg.io/cluster": "stubborn"});
     inner.store.seed(
         json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "stubborn", "namespace": "default"},
             "spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels},
-                "spec": {"nodeSelector": {"kubernetes.io/hostname": TARGET},
+                "spec": {"nodeSelector": {"kubernetes.io/hostname": node},
                     "containers": [{"name": "main", "image": "i"}]}}}}),
         now,
     );

@@ -22,7 +22,7 @@ pub(super) const WINDOW: (&str, &str) = ("02:04", "02:30");
 const EXPECTED_SECONDS: i64 = 300;
 
 /// A period of one minute, a drain timeout, and maint as the Prometheus URL.
-pub(super) fn flags() -> Flags {
+pub(crate) fn flags() -> Flags {
     Flags {
         period: Duration::from_secs(60),
         drain_timeout: Duration::from_secs(60),
@@ -38,7 +38,7 @@ pub(super) fn daemon_set_key() -> ObjectKey {
 }
 
 /// kured's DaemonSet with these flags.
-pub(super) fn daemon_set(flags: &Flags) -> Value {
+pub(crate) fn daemon_set(flags: &Flags) -> Value {
     let mut args = vec![
         format!("--period={}s", flags.period.as_secs()),
         format!("--drain-timeout={}s", flags.drain_timeout.as_secs()),

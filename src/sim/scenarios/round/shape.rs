@@ -168,7 +168,7 @@ impl Shape {
 }
 
 /// A single-pod StatefulSet that uses the volume.
-fn user_of(volume: &str) -> Value {
+pub(crate) fn user_of(volume: &str) -> Value {
     let labels = json!({"app": volume});
     json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": volume, "namespace": "default"},
         "spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels},

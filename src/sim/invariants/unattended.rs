@@ -1,0 +1,230 @@
+//! Invariants on what keeps unattended runs from starting: blackouts, the circuit breaker and a missing approval.
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::views::{self, acted_on, boot_id, changes, in_flight, is_manual, node_of, offers, overrides_gate, phase};
+use super::{History, Rules, Violation};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{Change, object};
+use crate::trace::Step;
+
+/// The unattended runs that a step starts.
+fn started(step: &Step) -> impl Iterator<Item = &Value> {
+    views::started(step).filter(|record| !is_manual(record))
+}
+
+/// `blackout-respected`: during a blackout, no unattended run starts, offers its action or acts.
+pub fn blackout_respected(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    if rules.blackouts.is_empty() {
+        return found;
+    }
+    history.replay(|objects, step| {
+        if !rules.blackouts.iter().any(|span| (span.start + rules.notice..span.end).contains(&step.at)) {
+            return;
+        }
+        let offered = changes(step, "maint.dev", "maintenances").filter(|change| offers(change));
+        let acting = changes(step, "", "pods").filter_map(acted_on).filter_map(|node| views::record_of(objects, node));
+        let runs = views::started(step).chain(offered.filter_map(|change| change.after.as_deref())).chain(acting);
+        for record in runs.filter(|record| !is_manual(record) && !overrides_gate(record, "window")) {
+            let what = format!("the run on {} went ahead during a blackout", node_of(record));
+            found.push(Violation { invariant: "blackout-respected", step: step.number, what });
+        }
+    });
+    found
+}
+
+/// A model of the circuit breaker.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Breaker {
+    /// `max_failed_runs`; 0 disables it.
+    pub limit: usize,
+    /// The unattended runs that failed or were held in a row.
+    failed: usize,
+    /// When it opened, if it is open.
+    pub opened: Option<Timestamp>,
+}
+
+impl Breaker {
+    /// A closed breaker.
+    pub const fn new(limit: usize) -> Self {
+        Self { limit, failed: 0, opened: None }
+    }
+
+    /// Applies a step.
+    pub fn observe(&mut self, step: &Step) {
+        let has_failed = |record: &Value| {
+            matches!(phase(record), "Failed" | "Held") || !object::text(record, "/status/heldAt").is_empty()
+        };
+        for change in changes(step, "maint.dev", "maintenances") {
+            let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
+            if is_manual(after) || !in_flight(before) || has_failed(before) || self.opened.is_some() {
+                continue;
+            }
+            if has_failed(after) {
+                self.failed += 1;
+                self.opened = (self.failed == self.limit).then_some(step.at);
+            } else if object::text(after, "/status/outcome") == "Proven" {
+                self.failed = 0;
+            }
+        }
+        if changes(step, "", "configmaps").any(is_reset) {
+            *self = Self::new(self.limit);
+        }
+    }
+}
+
+fn is_reset(change: &Change) -> bool {
+    let [before, after] = [&change.before, &change.after].map(|map| map.as_ref()?.at("/data/breaker-reset"));
+    change.key.name == "maint-control" && after.is_some() && before != after
+}
+
+/// `breaker-respected`: after too many failed or held unattended runs in a row, none starts until a user resets the
+/// breaker.
+pub fn breaker_respected(rules: &Rules, history: &History) -> Vec<Violation> {
+    let (mut found, mut breaker) = (Vec::new(), rules.breaker);
+    for step in &history.steps {
+        if let Some(opened) = breaker.opened.filter(|opened| step.at >= *opened + rules.notice) {
+            found.extend(started(step).map(|record| Violation {
+                invariant: "breaker-respected",
+                step: step.number,
+                what: format!("a run on {} started although the breaker has been open since {opened}", node_of(record)),
+            }));
+        }
+        breaker.observe(step);
+    }
+    found
+}
+
+/// `approval-respected`: in mode `approve`, an unattended run starts only with an approval that was given during the
+/// node's current boot, and since which none of its windows has passed.
+pub fn approval_respected(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    if !rules.needs_approval {
+        return found;
+    }
+    history.replay(|objects, step| {
+        for record in started(step) {
+            let (node, requested) = (node_of(record), object::text(record, "/spec/bootID"));
+            let has_rebooted = !requested.is_empty() && views::node(objects, node).map(boot_id) != Some(requested);
+            let has_lapsed =
+                |at| rules.occurrences_of(objects, node).any(|one| at <= one.starts && one.ends <= step.at);
+            let why = match object::time(record, "/spec/approved/at") {
+                None => "without an approval",
+                Some(_) if has_rebooted => "with the approval of an earlier boot",
+                Some(at) if has_lapsed(at) => "with the approval of an earlier window",
+                Some(_) => continue,
+            };
+            let what = format!("a run on {node} started {why}");
+            found.push(Violation { invariant: "approval-respected", step: step.number, what });
+        }
+    });
+    found
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use serde_json::json;
+
+    use super::super::testing::{BLACKOUT, HistoryBuilder, Row};
+    use crate::apiserver::object;
+
+    fn manual(history: &mut HistoryBuilder, node: &str) {
+        history.spec(node, |spec| spec["trigger"] = json!("manual"));
+    }
+
+    pub(crate) const BLACKOUT_RESPECTED: &[Row] = &[
+        ("before and after", false, |history| {
+            history.wait(BLACKOUT.start - 1);
+            history.start("n1");
+            history.wait(BLACKOUT.end - BLACKOUT.start + 1);
+            history.start("n2");
+        }),
+        ("a manual run", false, |history| {
+            manual(history, "n1");
+            history.wait(BLACKOUT.start);
+            history.start("n1");
+        }),
+        ("started", true, |history| {
+            history.wait(BLACKOUT.start);
+            history.start("n1");
+        }),
+        ("started before, and offered", true, |history| {
+            history.start("n1");
+            history.wait(BLACKOUT.start);
+            history.grant("n1");
+        }),
+        ("started before, and acted on", true, |history| {
+            history.start("n1");
+            history.wait(BLACKOUT.start);
+            history.act("n1", "boot-n1");
+        }),
+    ];
+
+    /// Repeats the run of n1 with each of these ends. The limit is two.
+    fn runs(history: &mut HistoryBuilder, ends: &[&str]) {
+        for end in ends {
+            for phase in ["Pending", "Cordoning", end] {
+                let outcome = if phase == "Succeeded" { "Proven" } else { "" };
+                history.record("n1", |status| *status = json!({"phase": phase, "outcome": outcome}));
+            }
+        }
+    }
+
+    pub(crate) const BREAKER_RESPECTED: &[Row] = &[
+        ("a success restarts the count", false, |history| runs(history, &["Failed", "Succeeded", "Failed", "Failed"])),
+        ("manual runs do not count", false, |history| {
+            manual(history, "n1");
+            runs(history, &["Failed", "Failed"]);
+            history.start("n2");
+        }),
+        ("a manual run while it is open", false, |history| {
+            runs(history, &["Failed", "Failed"]);
+            manual(history, "n2");
+            history.start("n2");
+        }),
+        ("after a reset", false, |history| {
+            runs(history, &["Failed", "Failed"]);
+            let map = json!({"apiVersion": "v1", "kind": "ConfigMap",
+                "metadata": {"name": "maint-control", "namespace": "maint"}, "data": {"breaker-reset": "{}"}});
+            history.seed("person", vec![map]);
+            history.start("n2");
+        }),
+        ("after a failed and a held run", true, |history| runs(history, &["Failed", "Held", "Succeeded"])),
+        ("a cancelled run does not restart the count", true, |history| {
+            runs(history, &["Failed", "Cancelled", "Failed", "Succeeded"]);
+        }),
+    ];
+
+    /// Approves the request of n1, dated this many seconds ago.
+    fn approve(history: &mut HistoryBuilder, age: u64) {
+        let at = object::seconds(history.now() - std::time::Duration::from_secs(age));
+        history.spec("n1", |spec| (spec["approved"], spec["bootID"]) = (json!({"at": at}), json!("boot-n1")));
+    }
+
+    pub(crate) const APPROVAL_RESPECTED: &[Row] = &[
+        ("approved before the window", false, |history| {
+            approve(history, 3600);
+            history.start("n1");
+        }),
+        ("a manual run", false, |history| {
+            manual(history, "n1");
+            history.start("n1");
+        }),
+        ("another node was approved", true, |history| {
+            approve(history, 0);
+            history.start("n2");
+        }),
+        ("a window has passed", true, |history| {
+            approve(history, 3600);
+            history.wait(3600);
+            history.start("n1");
+        }),
+        ("the node has rebooted", true, |history| {
+            approve(history, 0);
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.start("n1");
+        }),
+    ];
+}

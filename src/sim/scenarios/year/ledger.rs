@@ -1,0 +1,167 @@
+//! The checks that span windows: every request is served, nothing else reboots, and neither state nor work grows.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::calendar::CLOCK_CHANGES;
+use super::site::{self, MAX_UPTIME_DAYS};
+use super::{Year, is_done};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, object};
+use crate::invariants::views::{self, boot_id, changes, in_flight, node_of, phase};
+use crate::invariants::{History, Objects};
+
+/// How many windows may pass in which a request could have been served.
+const MAX_MISSED_WINDOWS: u64 = 3;
+/// How many Maintenances and reports may be stored. A year has over twice as many.
+const MAX_OBJECTS_PER_NODE: usize = 8;
+/// The reports within the retention period, and those of the monitor.
+const MAX_OTHER_OBJECTS: usize = 25;
+/// The size of a Maintenance, a report, a ConfigMap or a Node.
+const MAX_OBJECT_BYTES: usize = 32 * 1024;
+/// The uptime from which a node counts as requested. It is an hour early, because maint counts from its verification.
+const MAX_UPTIME: Duration = Duration::from_secs((MAX_UPTIME_DAYS as u64 * 24 - 1) * 3600);
+
+/// A boot of a node.
+#[derive(Debug)]
+pub(super) struct Boot {
+    id: String,
+    since: Timestamp,
+    /// Since when it should end.
+    requested: Option<Timestamp>,
+    /// The windows since then in which it could have ended.
+    missed: u64,
+}
+
+/// The current boot of each node.
+pub(super) type Boots = BTreeMap<&'static str, Boot>;
+
+impl Year {
+    /// Makes a node request its reboot.
+    pub(super) fn request(&mut self, node: &'static str) {
+        site::request_reboot(&self.sim, node);
+        let now = self.now();
+        self.boots.entry(node).and_modify(|boot| boot.requested = boot.requested.or(Some(now)));
+    }
+
+    /// Whether any node waits for its reboot.
+    pub(super) fn has_requests(&self) -> bool {
+        self.boots.values().any(|boot| boot.requested.is_some())
+    }
+
+    /// Notes the boots that maint has verified, and those that have reached `max_uptime`.
+    pub(super) fn follow_boots(&mut self) {
+        let now = self.now();
+        for name in self.site.nodes() {
+            let Some(node) = self.sim.object(&ObjectKey::node(name)) else { continue };
+            let new = || Boot { id: boot_id(&node).to_owned(), since: now, requested: None, missed: 0 };
+            let boot = self.boots.entry(name).or_insert_with(new);
+            boot.requested = boot.requested.or(Some(boot.since + MAX_UPTIME).filter(|due| *due <= now));
+            if boot.id == boot_id(&node) || !super::is_verified(&node) {
+                continue;
+            }
+            let ended = std::mem::replace(boot, new());
+            match ended.requested {
+                Some(at) => {
+                    self.result.peak("longest wait in days", now.duration_since(at).as_hours().unsigned_abs() / 24);
+                }
+                None => self.result.problems.push(format!("{name} rebooted without a request")),
+            }
+            if self.story.asking == Some(name) {
+                self.result.count("repeated requests");
+                self.request(name);
+            }
+        }
+    }
+
+    /// Checks the windows that ended during a history. `may_start` is false if no run was allowed in them.
+    pub(super) fn check_progress(&mut self, history: &History, since: Timestamp, may_start: bool) {
+        let now = self.now();
+        let started = || history.steps.iter().flat_map(views::started);
+        for (name, boot) in &mut self.boots {
+            let windows = self.rules.occurrences_of(&history.initial, name);
+            for window in windows.filter(|one| (since..now).contains(&one.ends)) {
+                if !may_start || self.story.failing == Some(*name) || boot.requested.is_none_or(|at| at > window.starts)
+                {
+                    continue;
+                }
+                boot.missed += 1;
+                self.result.peak("most windows missed", boot.missed);
+                let id = &window.id;
+                if !started().any(|run| object::text(run, "/status/window/opening") == id) {
+                    self.result.problems.push(format!("no run started in {id}, although {name} was waiting"));
+                } else if boot.missed > MAX_MISSED_WINDOWS {
+                    self.result.problems.push(format!("{name} starves: {id} is window {} without it", boot.missed));
+                }
+            }
+        }
+    }
+
+    /// Checks that maint's objects stay few and small, and that it does not write to a run again that was done.
+    pub(super) fn check_growth(&mut self, history: &History, objects: &Objects) {
+        let was_done = |name: &str| {
+            history.initial.get(&ObjectKey::new("maint.dev", "maintenances", "", name)).is_some_and(|one| is_done(one))
+        };
+        let mut writes = history.steps.iter().filter(|step| step.resource == "maintenances" && step.verb != "delete");
+        if let Some(step) = writes.find(|step| !step.changes.is_empty() && was_done(&step.name)) {
+            self.result.problems.push(format!("a finished run was written again: {}", step.line()));
+        }
+        let stored = objects.keys().filter(|key| key.resource.group == "maint.dev").count();
+        self.result.peak("most runs and reports stored", stored as u64);
+        if stored > MAX_OTHER_OBJECTS + MAX_OBJECTS_PER_NODE * self.boots.len() {
+            self.result.problems.push(format!("{stored} runs and reports are stored"));
+        }
+        for (key, object) in objects {
+            let is_written = key.resource.group == "maint.dev"
+                || matches!(
+                    (key.resource.group.as_str(), key.resource.resource.as_str()),
+                    ("", "configmaps" | "nodes")
+                );
+            if !is_written || history.initial.get(key).is_some_and(|old| std::sync::Arc::ptr_eq(old, object)) {
+                continue;
+            }
+            let bytes = object.to_string().len();
+            self.result.peak("largest object in bytes", bytes as u64);
+            if bytes > MAX_OBJECT_BYTES {
+                self.result.problems.push(format!("{} {} has {bytes} bytes", key.resource.resource, key.name));
+            }
+        }
+    }
+
+    /// Adds the runs of a history to the diary, and counts what they show that the year has covered.
+    pub(super) fn record_runs(&mut self, history: &History) {
+        let mut active = 0_u64;
+        for step in &history.steps {
+            for change in changes(step, "maint.dev", "maintenances") {
+                let [Some(before), Some(run)] = [&change.before, &change.after] else { continue };
+                let text = |pointer| object::text(run, pointer);
+                if !in_flight(before) && in_flight(run) {
+                    active += 1;
+                    self.result.peak("most runs at once", active);
+                    self.record_start(run, step.at);
+                } else if in_flight(before) && !in_flight(run) {
+                    active = active.saturating_sub(1);
+                    let end = format!("{} {}", phase(run), text("/status/outcome"));
+                    self.result.note(step.at, &format!("{} {end}", node_of(run)));
+                    self.result.ends.push(end);
+                }
+            }
+        }
+    }
+
+    fn record_start(&mut self, run: &Value, at: Timestamp) {
+        let (window, by) = (object::text(run, "/status/window/opening"), object::text(run, "/spec/requestedBy"));
+        self.result.note(at, &format!("{} starts in {window}, requested by {by}", node_of(run)));
+        let kinds = [
+            ("runs", true),
+            ("runs in a cron window", window.starts_with("patch-day")),
+            ("runs on the day of a clock change", CLOCK_CHANGES.iter().any(|day| window.ends_with(&day.to_string()))),
+            ("runs for max_uptime", by == "max_uptime"),
+            ("approved runs", run.at("/spec/approved").is_some()),
+        ];
+        kinds.into_iter().filter(|(_, applies)| *applies).for_each(|(kind, _)| self.result.count(kind));
+    }
+}
