@@ -335,7 +335,7 @@ mod tests {
                 "hard stop in 1h, Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), for blackout freeze\n",
             ),
             ("from = '01-01', to = '12-31'", "NEVER: no window opens outside a blackout in the next 10 years, so no"),
-            ("from = '11-29'", "\nfreeze    Mon 2027-11-29 00:00 UTC  Tue 2027-11-30 00:00 UTC  2027-11-29T00:00Z to "),
+            ("from = '11-29'", "  freeze    Mon 2027-11-29 00:00 UTC  Tue 2027-11-30 00:00 UTC  2027-11-29T00:00Z to "),
         ];
         for (dates, expected) in rows {
             let text = format!("{NIGHT}\nblackouts = [{{ name = 'freeze', zone = 'UTC', {dates} }}]");

@@ -37,6 +37,13 @@ pub(super) fn closes_and_pods_stay(scene: &mut Scene) {
     pods_stay(scene);
 }
 
+/// A window that is open until 05:00, and a blackout.
+fn blackout(scene: &mut Scene, from: &str, to: &str) {
+    window(scene, "00:30", "05:00");
+    let text = format!("blackouts = [{{ name = 'freeze', from = '11-30 {from}', to = '11-30 {to}', zone = 'UTC' }}]");
+    scene.settings.blackouts = Settings::parse(&text, "f").expect("settings").blackouts;
+}
+
 fn no_windows(sim: &mut Simulation) {
     sim.scene.settings.windows.clear();
 }
@@ -67,6 +74,9 @@ const WINDOWS: &[Row] = &[
     Row { name: "a manual run needs no window", spec: manual, setup: |scene| { scene.settings.windows.clear(); scene.settings.mode = Mode::Observe; }, events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: " and verified" },
     Row { name: "outside it waits", spec: reboot, setup: |scene| window(scene, "22:00", "00:30"), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow): no window is open since night closed Mon 2026-11-30 00:30 UTC" },
     Row { name: "it opens", spec: reboot, setup: |scene| window(scene, "01:02", "02:00"), events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: " and verified" },
+    Row { name: "a blackout is a hard stop", spec: reboot, setup: |scene| { blackout(scene, "01:01", "02:00"); pods_stay(scene); }, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "blackout freeze lasts until Mon 2026-11-30 02:00 UTC and has closed window night-2026-11-30" },
+    Row { name: "in a blackout it waits", spec: reboot, setup: |scene| blackout(scene, "00:00", "23:00"), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow): blackout freeze lasts until" },
+    Row { name: "the blackout ends", spec: reboot, setup: |scene| blackout(scene, "00:00", "01:02"), events: &[], end: "Succeeded Proven", effects: ALL, node: "schedulable", messages: DONE, text: " and verified" },
     Row { name: "no room left", spec: reboot, setup: |scene| { closes(scene); scene.settings.expected_duration_seconds = 61; }, events: &[(Pending, 3, |_| {})], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow)" },
     Row { name: "no window", spec: reboot, setup: |scene| scene.settings.windows.clear(), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (NoWindowConfigured)" },
     Row { name: "observe", spec: reboot, setup: |scene| scene.settings.mode = Mode::Observe, events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: control (ObserveMode): mode is observe" },

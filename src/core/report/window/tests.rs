@@ -92,6 +92,21 @@ fn summary(mode: &str, records: &[Maintenance]) -> Vec<String> {
 }
 
 #[test]
+fn the_report_names_a_blackout_that_delays_the_next_window() {
+    let text = "blackouts = [{ name = 'freeze', from = '12-05', to = '01-02', zone = 'UTC' }]";
+    let settings =
+        Settings { blackouts: Settings::parse(text, "test").expect("settings").blackouts, ..settings("auto") };
+    let input = WindowInput { span: &span(), settings: &settings, records: &[], term: 3, now: at("06:00:00") };
+    let status = window_report(&input, &MaintenanceReport::default());
+    assert_eq!(status.next_window_at.as_str(), "2027-01-04T01:00:00Z");
+    let lines = status.outbox[0].content.clone().expect("content").lines;
+    assert!(
+        lines.iter().any(|line| line == "next window: Mon 2027-01-04 01:00 UTC, after blackout freeze"),
+        "{lines:?}"
+    );
+}
+
+#[test]
 fn a_window_without_runs_is_reported() {
     let earlier = [started_run("n1", "00:10:00", "Failed", "DrainDeadline")];
     assert_eq!(summary("auto", &earlier), ["quiet info: no maintenance was requested", "window report: nothing to do"]);
