@@ -13,6 +13,7 @@ mod installation;
 mod leftovers;
 mod lock;
 mod permissions;
+mod pools;
 mod schedule;
 mod service;
 mod settings;

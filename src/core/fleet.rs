@@ -24,14 +24,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::api::{Phase, after};
+use crate::api::{Phase, SourceId, after};
 use crate::config::{NodeLimit, Pool, Settings};
-use crate::facts::{Facts, Maintenance, Node};
+use crate::facts::{Facts, Maintenance, Node, TriState};
 use crate::kured::{LockLocations, find_locks};
 use crate::windows::Schedule;
 
 pub use order::{Order, Stage};
 pub use quorums::{Conflict, DNS, Members, Quorums, cnpg_group, database_group};
+
+/// The sources of [`Quorums`].
+pub const READS: [SourceId; 5] = [
+    SourceId::TargetPods,
+    SourceId::PodDisruptionBudgets,
+    SourceId::StatefulSets,
+    SourceId::ReplicaSets,
+    SourceId::LonghornReplicas,
+];
 
 impl Settings {
     /// The first pool that selects the node.
@@ -91,6 +100,21 @@ pub enum Separation {
     Pool,
     /// The nodes are in different zones.
     Zone,
+}
+
+/// The state of a pool's canary node, which is its first node in a window occurrence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CanaryNode<'a> {
+    /// The next node to start is the canary.
+    Next,
+    /// Its run has not succeeded.
+    Running(&'a str),
+    /// It soaks until this time.
+    Soaking(&'a str, Timestamp),
+    /// It is not Ready after its run.
+    Down(&'a str),
+    /// It has passed, or the pool has no canary.
+    Passed,
 }
 
 /// Where a node stands in the fleet.
@@ -185,6 +209,12 @@ impl<'a> Fleet<'a> {
         pool.map_or(self.settings.limits.max_unavailable, |pool| pool.max_unavailable.of(self.size(pool)))
     }
 
+    /// How many nodes may be unavailable at once in the entire cluster.
+    pub fn total_limit(&self) -> u32 {
+        let pools = self.settings.pools.iter().filter(|pool| self.size(pool) > 0).map(|pool| self.limit(Some(pool)));
+        pools.fold(0, u32::saturating_add).max(self.limit(None))
+    }
+
     /// The limit as text, such as `20 (10% of 200)`.
     pub fn describe_limit(&self, pool: &Pool) -> String {
         let limit = self.limit(Some(pool));
@@ -218,11 +248,48 @@ impl<'a> Fleet<'a> {
         ends.filter(|(_, end)| now < *end).collect()
     }
 
-    /// The nodes that occupy a slot of this node's limit because they are in flight or soaking.
-    pub fn occupied(&self, node: &str, now: Timestamp) -> BTreeSet<&'a str> {
+    /// What is left of this node's limit beside the other nodes that are in flight or soaking.
+    pub fn free_slots(&self, node: &str, now: Timestamp) -> usize {
         let place = self.place(node);
         let in_flight = self.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str());
         let soaking = place.pool.into_iter().flat_map(|pool| self.soaking(pool, now).into_keys());
-        in_flight.chain(soaking).filter(|other| *other != node && place.counts(&self.place(other))).collect()
+        let counts = |other: &&str| {
+            let theirs = self.place(other);
+            let is_ignored = !theirs.is_server && self.settings.limits.ignore_nodes.iter().any(|name| name == other);
+            *other != node && !is_ignored && place.counts(&theirs)
+        };
+        let occupied: BTreeSet<&str> = in_flight.chain(soaking).filter(counts).collect();
+        usize::try_from(self.limit(place.pool)).unwrap_or(usize::MAX).saturating_sub(occupied.len())
+    }
+
+    /// The nodes of a pool, or those without one, whose run started in a window occurrence.
+    pub fn started(&self, pool: Option<&Pool>, occurrence: &str) -> BTreeSet<&'a str> {
+        let runs = self.runs_of(pool).filter(|run| run.occurrence.as_deref() == Some(occurrence));
+        runs.map(|run| run.node_name.as_str()).collect()
+    }
+
+    /// The state of a pool's canary node in a window occurrence. If its run is cancelled, the next node takes its place.
+    pub fn canary(&self, pool: &Pool, occurrence: &str, now: Timestamp) -> CanaryNode<'a> {
+        let counts =
+            |run: &&Maintenance| run.occurrence.as_deref() == Some(occurrence) && run.phase != Phase::Cancelled;
+        let runs: Vec<&Maintenance> = self.runs_of(Some(pool)).filter(counts).collect();
+        let succeeded = runs.iter().copied().filter(|run| run.phase == Phase::Succeeded);
+        let Some(first) = succeeded.min_by_key(|run| run.step_started).filter(|_| pool.canary) else {
+            return match runs.first().copied() {
+                _ if !pool.canary => CanaryNode::Passed,
+                Some(run) => CanaryNode::Running(&run.node_name),
+                None => CanaryNode::Next,
+            };
+        };
+        let node = first.node_name.as_str();
+        let is_down = |one: &Node| one.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
+        match first.step_started.map(|ended| after(ended, pool.soak_seconds)) {
+            None => CanaryNode::Running(node),
+            Some(until) if now < until => CanaryNode::Soaking(node, until),
+            Some(_) if self.facts.nodes.good().any(|one| one.metadata.name == node && is_down(one)) => {
+                CanaryNode::Down(node)
+            }
+            Some(_) => CanaryNode::Passed,
+        }
     }
 }

@@ -114,7 +114,11 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
             "Nodes that are cordoned or not Ready",
             has_nodes.then(|| count(unavailable)),
         ),
-        Metric::single("nodes_unavailable_limit", "`limits.max_unavailable`", Some(settings.limits.max_unavailable)),
+        Metric::single(
+            "nodes_unavailable_limit",
+            "`limits.max_unavailable`, or the sum of the pools' limits if that is higher",
+            Some(crate::fleet::Fleet::of(facts, settings).total_limit()),
+        ),
     ];
     metrics.extend(of_requests(facts, settings, now));
     if let (LockLocations::Found(places), true, Some(_)) = (find_locks(facts), has_nodes, facts.maintenances.known()) {

@@ -214,6 +214,7 @@ fn effective_settings(request: &PostCheckInput<'_>) -> Settings {
     let mut settings = request.settings.clone();
     // A run may tolerate unavailable workers, but a healthy cluster has none.
     settings.limits.max_unavailable = 1;
+    settings.pools.clear();
     settings.limits.ignore_nodes.retain(|name| !request.nodes.contains(name));
     // Alerts that only block a start do not indicate cluster health.
     if !settings.alerts.moments.contains(&Moment::Settle) {

@@ -117,12 +117,18 @@ macro_rules! reason_table {
         WindowStopped: Yes, "the next window";
         /// A run for this node did not succeed in this window. maint retries in the next window.
         WindowTried: Yes, "the next window";
+        /// The first node of the pool in this window has not succeeded and soaked yet.
+        PoolCanaryPending: Perhaps, "the pool's canary node to be verified, soaked and Ready";
+        /// Nodes that are soaking after their runs use up the pool's limit.
+        PoolSoaking: Yes, "the end of a soak";
         /// maint's clock differs from the nodes' clocks.
         ClockSkew: Perhaps, "synchronized clocks";
 
         // exclusive
         /// The limit of unavailable nodes has been reached.
         TooManyUnavailable: Perhaps, "the other nodes to be Ready and uncordoned, and their runs to finish";
+        /// The node may not be down together with the node of another run.
+        ParallelRunConflict: Yes, "the other run to finish";
         /// Another existing node holds kured's lock.
         KuredLockHeld: Perhaps, "the holder to release the lock";
         /// kured's lock annotation cannot be read.

@@ -12,7 +12,7 @@ use crate::text::count;
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Configuration,
     doc: "mode, windows, receivers and alerts",
-    reads: &[SourceId::KuredAlerts],
+    reads: &[SourceId::KuredAlerts, SourceId::Nodes, SourceId::DaemonSets],
     check,
 };
 
@@ -46,6 +46,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             count(settings.windows.len(), "window")
         )));
     }
+    results.extend(super::pools::check(input.facts, settings));
     results.extend(check_receivers(input));
     results.extend(check_prometheus(input));
     results

@@ -2,14 +2,18 @@
 //!
 //! Workers in pools are first, then other workers, then servers. A pool continues with the zone of its latest run, and
 //! then takes the zones by name, starting over after the last. A node that requests another reboot before its zone is
-//! finished waits for the other zones, so that none of them starves.
+//! finished waits for the other zones, so that none of them starves. A node that keeps failing is last of all, because
+//! its failure ends the window.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+
 use super::{Fleet, Place, is_active};
 use crate::api::Phase;
 use crate::facts::Maintenance;
+use crate::repeats::{Rank, Repeats};
 
 /// The kinds of nodes, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -18,6 +22,7 @@ enum Tier {
     #[default]
     Other,
     Server,
+    Repeating,
 }
 
 /// The position of a zone relative to the pool's current zone.
@@ -30,7 +35,7 @@ enum Lap {
     Again,
 }
 
-/// The stage of a request. Lower stages start first. Without pools, all requests have the same stage.
+/// The stage of a request. Lower stages start first. Without pools, only nodes that repeat have their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Stage<'a> {
     tier: Tier,
@@ -40,6 +45,11 @@ pub struct Stage<'a> {
 }
 
 impl Stage<'_> {
+    /// Whether this is the stage of the nodes that keep needing a reboot.
+    pub fn is_repeating(&self) -> bool {
+        self.tier == Tier::Repeating
+    }
+
     /// Whether the requests of this stage must start before those of the other. Pools do not wait for each other,
     /// and neither do the nodes of one zone.
     pub fn precedes(&self, other: &Self) -> bool {
@@ -59,11 +69,12 @@ struct Progress<'a> {
 pub struct Order<'f, 'a> {
     fleet: &'f Fleet<'a>,
     progress: BTreeMap<&'a str, Progress<'a>>,
+    repeats: Repeats<'a>,
 }
 
 impl<'f, 'a> Order<'f, 'a> {
     /// Finds the current zone of each pool.
-    pub fn of(fleet: &'f Fleet<'a>) -> Self {
+    pub fn of(fleet: &'f Fleet<'a>, now: Timestamp) -> Self {
         let mut progress = BTreeMap::new();
         for pool in &fleet.settings.pools {
             let counts = |run: &&Maintenance| {
@@ -77,11 +88,14 @@ impl<'f, 'a> Order<'f, 'a> {
             let done = nodes.take_while(|node| fleet.place(node).zone == zone).collect();
             progress.insert(pool.name.as_str(), Progress { zone, done });
         }
-        Self { fleet, progress }
+        Self { fleet, progress, repeats: Repeats::of(fleet.facts, now) }
     }
 
     /// The stage of a node's request.
     pub fn stage(&self, node: &str) -> Stage<'a> {
+        if self.fleet.settings.is_parallel() && self.repeats.rank(node) != Rank::default() {
+            return Stage { tier: Tier::Repeating, ..Stage::default() };
+        }
         if self.fleet.settings.pools.is_empty() {
             return Stage::default();
         }

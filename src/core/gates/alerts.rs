@@ -22,6 +22,7 @@
 mod tests;
 
 use super::support::listing::not_queried;
+use super::support::parallel::OtherRuns;
 use super::support::reading::{may_be_a_dump, was_failing};
 use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
@@ -61,7 +62,8 @@ fn check(input: &GateInput<'_>) -> Finding {
         Read::Absent | Read::NotQueried => not_queried(&mut draft, SourceId::Alerts).unwrap_or_default(),
     };
     let count = alerts.len();
-    for alert in alerts.into_iter().filter(|alert| is_relevant(input, alert)) {
+    let other_runs = OtherRuns::of(input);
+    for alert in alerts.into_iter().filter(|alert| is_relevant(input, alert) && !is_of_other_run(&other_runs, alert)) {
         report_alert(input, &mut draft, alert);
     }
     draft.finish(format!("no blocking alerts in {backend} ({count} firing)"))
@@ -73,6 +75,11 @@ pub(super) fn is_ignored(input: &GateInput<'_>, alert: &Alert) -> bool {
     let of_target = name == IGNORED_ON_TARGET && alert.labels.get("node").is_some_and(|node| node == input.target);
     let is_listed = ALWAYS_IGNORED.contains(&name) || input.settings.alerts.ignore.iter().any(|one| one == name);
     alert.is_own() || is_listed || of_target
+}
+
+/// Whether the alert is about a node that another run maintains. That run's own gate checks it.
+pub(super) fn is_of_other_run(other_runs: &OtherRuns<'_>, alert: &Alert) -> bool {
+    alert.labels.get("node").is_some_and(|node| other_runs.has(node))
 }
 
 fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {

@@ -6,6 +6,7 @@
 //! When unknown: a list could not be read, or the node of an endpoint that decides the result is unknown.
 
 use super::support::dns::{self, Dns, Shortage, placement};
+use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::Deployment;
@@ -63,7 +64,7 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
 /// counts schedulable nodes scales down. The requirement therefore drops to one unless two other nodes accept the pods.
 /// The scheduler's own refusal covers the remaining causes, such as a zone constraint or a full node.
 fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
-    let full = usize::try_from(input.settings.coredns.min_replicas).unwrap_or(usize::MAX);
+    let full = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_replicas);
     if input.moment != Moment::Handover {
         return (full, false);
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::flight;
+use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Remediation, SelfResolving, SourceId, Strategy};
 
@@ -66,7 +67,7 @@ fn ready_nodes(count: usize) -> String {
 }
 
 fn check_distinct_nodes(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, nodes: usize) {
-    let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX);
+    let wanted = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_nodes);
     if nodes < wanted {
         let message = format!("ready DNS endpoints on {} (minimum {wanted})", ready_nodes(nodes));
         let lack =

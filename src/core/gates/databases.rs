@@ -12,6 +12,8 @@
 //! Hibernated clusters without pods are skipped. For each database in `[[databases]]`, all pods must be Ready at start
 //! and settle, and one must be Ready on another node at handover after a drain.
 //!
+//! A database that has lost an instance to another run, and has none on the target, is left to that run.
+//!
 //! Why: the primary's budget always allows 0 disruptions. The cordon triggers a switchover, which frees the pod but
 //! needs a Ready instance on another node. Without one, the drain hangs (cloudnative-pg#2570, #8882, #10103).
 //!
@@ -34,10 +36,12 @@ mod tests;
 use std::collections::BTreeSet;
 
 use super::support::batch::{AffectedIndex, Affects, nodes_that};
+use super::support::parallel::OtherRuns;
 use super::support::reading::require_readable;
 use super::support::storage::{NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::fleet::cnpg_group;
 use cluster::ClusterCheck;
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -111,9 +115,13 @@ fn check(input: &GateInput<'_>) -> Finding {
         let by_namespace = AffectedIndex::new(pods.items, |pod| {
             Affects::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });
-        let mut needs_operator = false;
+        let (other_runs, mut needs_operator) = (OtherRuns::of(input), false);
         for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
             let one = ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster);
+            let is_theirs = other_runs.members(&cnpg_group(&cluster.metadata.namespace, &cluster.metadata.name)) > 0;
+            if is_theirs && !one.has_instance_on_target() {
+                continue;
+            }
             one.check(&mut draft);
             needs_operator |= one.has_instance_on_target();
         }

@@ -4,12 +4,17 @@
 //! target and `ignore_nodes` are not counted. A control-plane target is blocked by any other unavailable control-plane node,
 //! regardless of the limit, because losing a second server can cost etcd its quorum (k3s#10942, k3s#2281).
 //!
+//! A node in a pool has the pool's limit, which counts the pool's nodes and the control-plane nodes. If runs may overlap,
+//! the target must also be able to go down together with their nodes; see `parallel`.
+//!
 //! A lock entry that names an existing node blocks, even if it has expired. An entry that names a deleted node only
 //! warns (kured#478). maint's own entry blocks only if it belongs to another run. The annotation
 //! `weave.works/kured-reboot-in-progress` is ignored, because kured sets it before it is allowed to reboot.
 //!
 //! Why: kured treats an expired lock as free, so it can take down one node after another while the first is stuck
 //! (kube-hetzner#1182, m-lab/k8s-support#476).
+
+mod parallel;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +26,7 @@ use super::support::reading::{departure, in_flight, installed, node_exists, requ
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
+use crate::fleet::Fleet;
 use crate::kured::hold::{belongs_to_run, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
@@ -32,6 +38,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances],
     reasons: &[
         Reason::TooManyUnavailable,
+        Reason::ParallelRunConflict,
         Reason::KuredLockHeld,
         Reason::KuredLockHeldByMaint,
         Reason::KuredLockUnreadable,
@@ -51,6 +58,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     // Include every possible holder of kured's lock, regardless of its location and format.
     let texts = facts.daemon_sets.good().flat_map(|one| one.metadata.annotations.values());
     special.extend(texts.flat_map(|text| text.split(is_name_boundary)));
+    special.extend(parallel::conflicting(input));
     special
 }
 
@@ -59,13 +67,16 @@ fn check(input: &GateInput<'_>) -> Finding {
     let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     let daemon_sets = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets);
+    let fleet = Fleet::of(input.facts, input.settings);
+    let place = fleet.place(input.target);
     let mut count = 0;
     if let Some(all) = &all {
         // If Maintenances are unreadable, the draft already has an unknown. The remaining facts can still block.
         let runs = in_flight(&maintenances.unwrap_or_default());
-        let unavailable = unavailable(input, all, &runs);
+        let mut unavailable = unavailable(input, all, &runs);
+        unavailable.retain(|name, _| place.counts(&fleet.place(name)));
         count = unavailable.len();
-        check_count(input, &mut draft, all, &unavailable);
+        check_count(input, &mut draft, &fleet, all, &unavailable);
         wait_for_unsettled_runs(input, &mut draft, &runs);
         let (locks, hidden) = lock_annotations(&daemon_sets.unwrap_or_default());
         for (daemon_set, problem) in hidden {
@@ -77,9 +88,31 @@ fn check(input: &GateInput<'_>) -> Finding {
         for (daemon_set, key) in locks {
             check_lock(input, &mut draft, daemon_set, &key, &runs);
         }
+        if input.settings.is_parallel() {
+            parallel::check(input, &mut draft, &fleet);
+        }
     }
-    let limit = input.settings.limits.max_unavailable;
+    let limit = describe_limit(input, &fleet);
     draft.finish(format!("{} (limit {limit}); kured's lock has no other holder", unavailable_count(count)))
+}
+
+/// The target's limit, with its pool if it has one.
+fn describe_limit(input: &GateInput<'_>, fleet: &Fleet<'_>) -> String {
+    match fleet.place(input.target).pool {
+        Some(pool) => format!("{} in pool {}", fleet.describe_limit(pool), pool.name),
+        None => input.settings.limits.max_unavailable.to_string(),
+    }
+}
+
+/// The target's limit. A pool that loses a few nodes must not roll back the runs that started within its percentage.
+fn limit_of(input: &GateInput<'_>, fleet: &Fleet<'_>, unavailable: &BTreeMap<&str, Unavailable>) -> u32 {
+    let is_run = |name: &&str| fleet.active().any(|run| run.node_name == *name);
+    match fleet.place(input.target).pool {
+        Some(pool) if input.moment != Moment::Start && unavailable.keys().all(is_run) => {
+            pool.max_unavailable.rounded_up(fleet.size(pool))
+        }
+        pool => fleet.limit(pool),
+    }
 }
 
 /// Blocks a new run until the cluster has recovered from other runs, regardless of the limit.
@@ -169,8 +202,14 @@ fn mark_unavailable<'a>(
     entry.evidence.value = entry.why.join(", ");
 }
 
-fn check_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unavailable: &BTreeMap<&str, Unavailable>) {
-    let limit = input.settings.limits.max_unavailable;
+fn check_count(
+    input: &GateInput<'_>,
+    draft: &mut Draft<'_>,
+    fleet: &Fleet<'_>,
+    all: &[&Node],
+    unavailable: &BTreeMap<&str, Unavailable>,
+) {
+    let limit = limit_of(input, fleet, unavailable);
     let count = u32::try_from(unavailable.len()).unwrap_or(u32::MAX);
     mutant!(StartsTwo => let limit = u32::MAX);
     // A target that is not in the list is treated as a control-plane node.
@@ -190,6 +229,7 @@ fn check_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unav
         let listed = named(&mut described);
         let colon = if listed.is_empty() { "" } else { ": " };
         let counted = unavailable_count(unavailable.len());
+        let limit = describe_limit(input, fleet);
         format!("{counted}, which reaches the limit of {limit} (max_unavailable){colon}{listed}")
     } else if strict && !servers.is_empty() {
         let listed = named(&mut described);
@@ -235,20 +275,17 @@ fn check_lock(
         if input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid)) {
             continue;
         }
-        if let Some(uid) = owner_of(entry) {
-            // A multi-owner lock has room for the entry of a concurrent run, whose node is already counted above.
-            let concurrent = lock.format == Format::Multi && runs.values().any(|run| run.metadata.uid == uid);
-            if !concurrent {
-                let records: Vec<&Maintenance> = input.facts.maintenances.good().collect();
-                let message = super::kured::describe_other_maintenance(&object, entry, uid, &records);
-                let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
-                draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
-            }
+        // A multi-owner lock has room for the entries of a concurrent run, whose node is already counted above.
+        let is_of =
+            |run: &&Maintenance| run.node_name == *holder || belongs_to_run(entry, &run.node_name, &run.metadata.uid);
+        if lock.format == Format::Multi && runs.values().any(is_of) {
             continue;
         }
-        // kured holds this slot for a concurrent run, whose node is already counted above. A single-owner lock has no
-        // second slot for the target.
-        if lock.format == Format::Multi && runs.contains_key(holder.as_str()) {
+        if let Some(uid) = owner_of(entry) {
+            let records: Vec<&Maintenance> = input.facts.maintenances.good().collect();
+            let message = super::kured::describe_other_maintenance(&object, entry, uid, &records);
+            let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
+            draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             continue;
         }
         let age = describe_age(input, entry);

@@ -2,7 +2,7 @@
 //!
 //! Checks: every path from an expected API server to a node. A path that is missing from the sweep is unknown. `start`
 //! checks all paths to establish a baseline (k3s#13149), `handover` checks those that do not involve the target, and
-//! `verify` and `settle` check all again.
+//! `verify` and `settle` check all again. Paths to a worker that another run maintains in parallel are left out.
 //!
 //! A failed path only warns in these cases:
 //! - At `verify`, its other end has failed: a node that is not Ready, an unhealthy kubelet, or an API server that is
@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::control_plane::serves;
 use super::support::nodes;
+use super::support::parallel::tolerated_failures;
 use super::support::reading::{may_be_a_dump, required, required_value, was_failing};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
@@ -136,7 +137,8 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
         return BTreeSet::new();
     };
     let paths = expected_paths(input, matrix, servers, &facts.nodes.good().collect::<Vec<_>>());
-    let may_fail = usize::try_from(input.settings.limits.max_unavailable).unwrap_or(usize::MAX);
+    let limit = if input.settings.pools.is_empty() { input.settings.limits.max_unavailable } else { u32::MAX };
+    let may_fail = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut failed: BTreeMap<(&str, CellVerdict), Vec<&str>> = BTreeMap::new();
     for path in paths.iter().filter(|path| path.verdict() != CellVerdict::Green && !path.node.is_control_plane()) {
         failed.entry((&path.server.name, path.verdict())).or_default().push(&path.node.metadata.name);
@@ -166,7 +168,7 @@ fn expected_paths<'a>(
             *known = cell;
         }
     }
-    let mut nodes = nodes::others(input, all);
+    let mut nodes = nodes::idle_others(input, all);
     nodes.extend(all.iter().copied().filter(|node| node.metadata.name == input.target));
     let mut paths = Vec::with_capacity(servers.len() * nodes.len());
     for server in servers {
@@ -226,7 +228,7 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     };
     let workers: BTreeSet<&str> =
         paths.iter().filter(|path| worker(path)).map(|path| path.node.metadata.name.as_str()).collect();
-    let limit = input.settings.limits.max_unavailable;
+    let limit = tolerated_failures(input);
     let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let servers = failed_servers(input.facts, input.target);

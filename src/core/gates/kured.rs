@@ -17,6 +17,7 @@ use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_ASKED;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
+use crate::fleet;
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
@@ -210,7 +211,9 @@ fn check_locks(
             draft.block(Reason::KuredLockFormat, message, Evidence::new(&object, &field, seen, wanted));
         }
         for entry in entries(place.text.as_deref()) {
-            if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid)) {
+            // A run beside this one releases its entries once its withdrawn grant is spent.
+            let is_beside = |uid: &str| place.concurrency > 1 && is_other_run(input, uid, fleet::is_active);
+            if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid) && !is_beside(uid)) {
                 let message = describe_holder(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
@@ -266,6 +269,11 @@ fn entries(text: Option<&str>) -> Vec<Entry> {
 
 fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
     input.run.is_some_and(|run| run.maintenance_uid == uid)
+}
+
+/// Whether runs may overlap and the Maintenance with this UID is in the given state.
+fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&Maintenance) -> bool) -> bool {
+    input.settings.is_parallel() && input.facts.maintenances.good().any(|run| run.metadata.uid == uid && state(run))
 }
 
 /// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
@@ -359,7 +367,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
 fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, object: &str, field: &str, entry: &Entry) {
     let evidence = Evidence::new(object, field, &entry.node_id, "free, or held by this run");
     let (reason, message) = match owner_of(entry) {
-        Some(uid) if is_own(input, uid) => return,
+        Some(uid) if is_own(input, uid) || is_other_run(input, uid, Maintenance::in_flight) => return,
         Some(uid) => {
             let maintenances = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances);
             (Reason::KuredLockHeldByMaint, describe_holder(object, entry, uid, maintenances.as_deref()))

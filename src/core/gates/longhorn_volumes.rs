@@ -12,6 +12,9 @@
 //! - settle: all checks apply except the location of the last replica. A problem that already existed at the start only
 //!   warns.
 //!
+//! A volume that lacks only the replicas of another run's node, or follows a pod that such a run evicted, is left to
+//! that run.
+//!
 //! Robustness flaps at the end of a rebuild, so a volume must be healthy on two reads 60s apart. The gate is stateless,
 //! so the reconciler evaluates it twice.
 //!
@@ -33,6 +36,7 @@
 mod attached;
 mod detached;
 mod local;
+mod other_runs;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -124,7 +128,9 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let volumes = AffectedIndex::new(volumes, |volume| {
         let replicas = VolumeState::new(&cluster, volume).replica_states().unwrap_or_default();
         let nodes = replicas.iter().map(|state| state.object.node.as_str()).chain([volume.current_node.as_str()]);
-        Affects::of(!find_problems(&cluster, &[volume]).is_empty(), nodes)
+        let mut problems = Vec::new();
+        volume::evaluate(&VolumeState::new(&cluster, volume), &mut problems);
+        Affects::of(!problems.is_empty(), nodes)
     });
     let finding_for = |input: &'a GateInput<'a>| {
         cluster.input = input;
@@ -179,7 +185,9 @@ fn find_problems<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Vec
     let mut problems = Vec::new();
     for volume in volumes {
         if volume.metadata.deletion_timestamp.is_none() {
-            volume::evaluate(&VolumeState::new(cluster, volume), &mut problems);
+            let (view, mut found) = (VolumeState::new(cluster, volume), Vec::new());
+            volume::evaluate(&view, &mut found);
+            problems.extend(found.into_iter().filter(|problem| !other_runs::explains(&view, problem)));
         }
     }
     problems

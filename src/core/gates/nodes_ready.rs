@@ -2,7 +2,7 @@
 //!
 //! Checks: each node is Ready and has a fresh Lease, no resource pressure and an available network. Failing workers
 //! only warn while there are fewer of them than `max_unavailable`. A worker in an unknown state counts as failing. The
-//! limit never applies to control-plane nodes.
+//! limit never applies to control-plane nodes. A worker that another run maintains in parallel is not checked.
 //!
 //! At `verify`, other nodes only warn, so that they do not keep the target cordoned. The planner freezes the queue and
 //! pages instead. At `settle`, the target is checked too, and a failure that existed at the start only warns.
@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::support::nodes;
+use super::support::parallel::tolerated_failures;
 use super::support::reading::{required, was_failing};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
@@ -51,7 +52,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let Some(all) = all else { return draft.finish("") };
     let leases = leases.map(by_node);
 
-    let mut checked = nodes::others(input, &all);
+    let mut checked = nodes::idle_others(input, &all);
     if input.moment == Moment::Settle {
         checked.extend(all.iter().copied().filter(|node| node.metadata.name == input.target));
     }
@@ -63,10 +64,11 @@ fn check(input: &GateInput<'_>) -> Finding {
         .collect();
     let strict = |node: &Node| node.is_control_plane() || node.metadata.name == input.target;
     let workers = failing.iter().filter(|(node, _)| !strict(node)).count();
-    let tolerated = u32::try_from(workers).unwrap_or(u32::MAX) < input.settings.limits.max_unavailable;
+    let limit = tolerated_failures(input);
+    let tolerated = u32::try_from(workers).unwrap_or(u32::MAX) < limit;
     for (node, problems) in failing {
         for problem in problems {
-            add(input, &mut draft, problem, tolerated && !strict(node));
+            add(input, &mut draft, problem, (tolerated && !strict(node)).then_some(limit));
         }
     }
     let noun = if input.moment == Moment::Settle { "node" } else { "other node" };
@@ -88,13 +90,13 @@ fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     unhealthy.map(|node| node.metadata.name.as_str()).collect()
 }
 
-fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated: bool) {
+/// `tolerated` is the limit under which the problem only warns, if it does.
+fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated: Option<u32>) {
     let Problem { mut status, reason, mut message, since, evidence } = problem;
-    let limit = input.settings.limits.max_unavailable;
     if input.moment == Moment::Verify {
         status = Status::Warn;
         message = format!("{message}; this does not keep {} cordoned, but no other run will start", input.target);
-    } else if tolerated {
+    } else if let Some(limit) = tolerated {
         status = Status::Warn;
         message = format!("{message}; tolerated while fewer than {limit} workers are failing (max_unavailable)");
     } else if input.moment == Moment::Settle && was_failing(input, GateId::NodesReady, &evidence) {

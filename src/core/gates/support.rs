@@ -10,5 +10,6 @@ pub mod follow_up;
 pub(super) mod listing;
 pub(super) mod longhorn_settings;
 pub(crate) mod nodes;
+pub(crate) mod parallel;
 pub(crate) mod reading;
 pub(super) mod storage;

@@ -7,16 +7,21 @@
 //! Source of truth: the hard stop is fixed when the run starts, like its other deadlines. Neither a configuration
 //! change nor a leader outage moves it. A blackout that is added during a run still stops it.
 
+mod pool;
+
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use super::support::batch::nodes_that;
 use super::support::clocks;
+use super::support::nodes::not_ready;
 use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfResolving, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
+use crate::fleet::{self, Fleet};
 use crate::mutant;
 use crate::windows::{BlackoutPeriod, Closed, Occurrence, Open, WindowState, local_and_utc};
 
@@ -32,6 +37,8 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::WindowFull,
         Reason::WindowStopped,
         Reason::WindowTried,
+        Reason::PoolCanaryPending,
+        Reason::PoolSoaking,
         Reason::ClockSkew,
     ],
     default_policy: Policy::Require,
@@ -44,9 +51,16 @@ pub(super) const GATE: GateSpec = GateSpec {
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let runs = input.facts.maintenances.good();
-    runs.filter(|run| run.occurrence.is_some() && run.phase == Phase::Cancelled)
-        .map(|run| run.node_name.as_str())
-        .collect()
+    let cancelled = runs.filter(|run| run.occurrence.is_some() && run.phase == Phase::Cancelled);
+    let mut nodes: BTreeSet<&str> = cancelled.map(|run| run.node_name.as_str()).collect();
+    // A node does not wait for its own soak, or for itself as the canary.
+    for pool in &input.settings.pools {
+        let fleet = Fleet::of(input.facts, input.settings);
+        nodes.extend(fleet.soaking(pool, input.now).into_keys());
+    }
+    nodes.extend(input.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
+    nodes.extend(nodes_that(input, |node| not_ready(node).is_some()));
+    nodes
 }
 
 /// The object that this gate's evidence refers to.
@@ -80,7 +94,7 @@ fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
 }
 
 fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
-    match input.settings.schedule().state(input.now) {
+    match fleet::schedule_of(input.facts, input.settings, input.target).state(input.now) {
         WindowState::Closed(closed) => {
             mutant!(StartsAnytime => return String::new());
             report_closed(input, draft, &closed);
@@ -118,7 +132,7 @@ fn report_blackout(draft: &mut Draft<'_>, blackout: &BlackoutPeriod, consequence
 }
 
 fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) {
-    let schedule = input.settings.schedule();
+    let schedule = fleet::schedule_of(input.facts, input.settings, input.target);
     let current = schedule.blackout_at(input.now);
     let opens = closed.next.as_ref().map_or_else(
         || "no future window is scheduled".to_owned(),
@@ -178,15 +192,22 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurren
     let runs: Vec<&Maintenance> =
         records.into_iter().filter(|record| record.occurrence.as_deref() == Some(id.as_str())).collect();
     check_failed_runs(input, draft, &id, &runs);
-    let started: BTreeSet<&str> = runs.iter().map(|record| record.node_name.as_str()).collect();
-    let limit = input.settings.max_nodes_per_window;
-    if u32::try_from(started.len()).unwrap_or(u32::MAX) < limit {
+    let fleet = Fleet::of(input.facts, input.settings);
+    let own_pool = fleet.place(input.target).pool;
+    let started = fleet.started(own_pool, &id);
+    let is_reached = |limit: &u32| u32::try_from(started.len()).unwrap_or(u32::MAX) >= *limit;
+    let Some(limit) = fleet.nodes_per_window(own_pool).filter(is_reached) else {
+        if let Some(own_pool) = own_pool.filter(|_| !draft.is_blocking()) {
+            pool::check(input, draft, &fleet, own_pool, &id);
+        }
         return;
-    }
+    };
+    let of_pool = own_pool.map_or_else(String::new, |pool| format!(" of pool {}", pool.name));
     let names: Vec<&str> = started.into_iter().collect();
     let count = names.len();
     let started_text = crate::text::count(count, "node");
-    let message = format!("{started_text} already started in window {id} (limit {limit}): {}", names.join(", "));
+    let message =
+        format!("{started_text}{of_pool} already started in window {id} (limit {limit}): {}", names.join(", "));
     let evidence = Evidence::new(SETTINGS, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
     draft.add(Status::Block, Reason::WindowFull, message, None, vec![evidence]);
 }

@@ -9,7 +9,7 @@ use super::lock::{LOCK_HINT, Released};
 use super::notify::SLOW_CLOSING;
 use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::WithdrawnGrant;
-use crate::api::{MessageKind, QueryOrigin, Time, after};
+use crate::api::{MessageKind, Phase, QueryOrigin, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::kured::LockLocations;
@@ -117,6 +117,10 @@ pub(super) fn is_closed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
     mutant!(NeverCloses => return true);
     if matches!(run.locks(), LockLocations::NotInstalled) || run.is_spent(&closing, node) {
+        // The lock would keep kured from rebooting the nodes of other runs while this one waits for its gates.
+        if run.input.settings.is_parallel() && run.status.phase == Phase::Acting && run.halt().is_free() {
+            ensure_lock_released(run);
+        }
         return true;
     }
     let ours = run.lock_hold();

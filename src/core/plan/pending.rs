@@ -1,13 +1,18 @@
 //! The Pending phase: a request that has not changed the cluster yet.
 
+use jiff::Timestamp;
+
 use super::persist::records_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, approval, grant, kured_commit, queue, sentinel, waited};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
-use crate::api::{Action, Lenient, Moment, Outcome, Phase, Strategy, Time, Trigger, UnknownName, after};
+use crate::api::{
+    Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
+};
 use crate::config::Scope;
 use crate::facts::Node;
+use crate::fleet::{self, Quorums};
 use crate::gates;
 use crate::windows::WindowState;
 
@@ -62,6 +67,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         }
         Target::Unknown => return wait_or_time_out(run, "cannot read the nodes"),
     };
+    run.status.pool = run.input.settings.pool_of(node).map(|pool| pool.name.clone()).unwrap_or_default();
     if let Some(why) = grant::withdrawal_reason(run, node) {
         return run.end(Phase::Cancelled, Outcome::WishWithdrawn.as_str(), why);
     }
@@ -84,21 +90,16 @@ pub(super) fn step(run: &mut Run<'_>) {
         if changed || !run.status.message.starts_with(WAITS) {
             run.status.message = format!("{WAITS}{}", first_clause(&why));
         }
-        run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
-        return wait_or_time_out(run, &why);
+        wait_while_blocked(run, &why);
+        return wake_after_soak(run, &findings);
     }
-    if let Some(why) = kured_commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run)) {
+    let obstacle = kured_commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run));
+    if let Some(why) = obstacle.or_else(|| unknown_members(run)) {
         run.status.message = format!("{WAITS}{why}");
-        run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
-        return wait_or_time_out(run, &why);
+        return wait_while_blocked(run, &why);
     }
-    run.status.blocked_since = None;
-    if let Some(why) = queue::wait_reason(run) {
-        run.status.message = format!("{WAITS}{why}");
-        if let WindowState::Open(open) = windows_now(run) {
-            waited::record(run, &open, &why);
-        }
-        return run.requeue_in(POLL_SECONDS);
+    if waits_in_queue(run) {
+        return;
     }
     match run.leader_position() {
         LeaderPosition::HandsOver => return hand_over(run),
@@ -111,6 +112,44 @@ pub(super) fn step(run: &mut Run<'_>) {
         return;
     }
     start(run, node, &findings);
+}
+
+fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
+    run.status.green_since = None;
+    run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
+    wait_or_time_out(run, why);
+}
+
+/// Nothing in the cluster changes when a soak ends, so no watch reports it.
+fn wake_after_soak(run: &mut Run<'_>, findings: &[Finding]) {
+    let soaks = findings.iter().filter(|one| matches!(one.reason, Reason::PoolCanaryPending | Reason::PoolSoaking));
+    run.wake_at = soaks.filter_map(|one| one.outlook.as_ref()?.wait_ends).fold(run.wake_at, Timestamp::min);
+}
+
+/// Why the members of the node cannot be stored. Later runs rely on them, even if this one is the first.
+fn unknown_members(run: &Run<'_>) -> Option<String> {
+    let facts = run.input.facts;
+    let is_known = facts.target_pods.known().is_some()
+        && facts.pod_disruption_budgets.known().is_some()
+        && facts.replica_sets.known().is_some();
+    (run.input.settings.is_parallel() && !is_known).then(|| "cannot read the workloads of the node".to_owned())
+}
+
+/// Whether it is another request's turn. A long wait counts as a block, so that a replica on the node may lead meanwhile.
+fn waits_in_queue(run: &mut Run<'_>) -> bool {
+    let now = Time::from(run.input.now);
+    if run.input.settings.is_parallel() {
+        run.status.green_since.get_or_insert_with(|| now.clone());
+    }
+    let blocked_since = run.status.blocked_since.take();
+    let Some(queue::Wait { why, is_long }) = queue::wait_reason(run) else { return false };
+    run.status.blocked_since = is_long.then(|| blocked_since.unwrap_or(now));
+    run.status.message = format!("{WAITS}{why}");
+    if let WindowState::Open(open) = windows_now(run) {
+        waited::record(run, &open, &why);
+    }
+    run.requeue_in(POLL_SECONDS);
+    true
 }
 
 /// The leader's pod is on the target. Hands over to another replica once no other run is in flight.
@@ -206,7 +245,7 @@ fn start_window(run: &Run<'_>) -> Option<WindowRecord> {
 }
 
 fn windows_now(run: &Run<'_>) -> WindowState {
-    run.input.settings.schedule().state(run.input.now)
+    fleet::schedule_of(run.input.facts, run.input.settings, run.node_name()).state(run.input.now)
 }
 
 /// Polls a blocked request slowly. Outside a window, also wakes when the next one opens.
@@ -224,7 +263,9 @@ fn schedule_by_window(run: &mut Run<'_>, why: &str) {
     };
 }
 
-fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
+fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
+    let (facts, settings, name) = (run.input.facts, run.input.settings, run.node_name());
+    let members = settings.is_parallel().then(|| Quorums::around(facts, settings, name).members(name).clone());
     run.status.node = Some(NodeRecord {
         uid: node.metadata.uid.clone(),
         boot_id_before: node.boot_id.clone(),
@@ -234,6 +275,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         was_unschedulable: node.unschedulable && !run.owns_cordon(node),
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
         static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
+        members: members.unwrap_or_default(),
         ..NodeRecord::default()
     });
     run.status.window = start_window(run);

@@ -1,8 +1,11 @@
 //! Converts findings, DNS statistics and the matrix to and from their form in the status.
 
+use std::borrow::Cow;
+
 use super::run::Run;
 use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord, RemediationRecord};
-use crate::api::{Evidence, Finding, Remediation, Status, Time};
+use crate::api::{Evidence, Finding, Moment, Remediation, Status, Time};
+use crate::gates::parallel::busy_nodes;
 use crate::matrix::CellVerdict;
 
 /// Maximum number of failed paths in the status.
@@ -26,9 +29,15 @@ impl Run<'_> {
         }
     }
 
-    /// The matrix summary, such as `9/9`, and the paths that did not pass.
+    /// The matrix summary, such as `9/9`, and the paths that did not pass. The nodes of other runs are left out.
     pub(super) fn matrix_line(&self) -> Option<(String, Vec<String>)> {
-        let matrix = self.input.facts.matrix.known()?;
+        let mut matrix = Cow::Borrowed(self.input.facts.matrix.known()?);
+        let other_runs = self.with_gate_input(Moment::Verify, |input| {
+            busy_nodes(input).into_iter().map(str::to_owned).collect::<Vec<_>>()
+        });
+        if other_runs.iter().any(|node| node != self.node_name()) {
+            matrix.to_mut().cells.retain(|cell| cell.node == self.node_name() || !other_runs.contains(&cell.node));
+        }
         let broken = matrix
             .cells
             .iter()

@@ -86,12 +86,12 @@ impl Run<'_> {
     }
 }
 
-/// Whether another run is in flight, or may be.
+/// Whether another run is in flight, or may be. A Held run does not count, because it can stay for days.
 pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
     let records = run.current(&run.input.facts.maintenances, Record::SPEC.max_age_seconds);
     records.is_none_or(|records| {
         records.iter().any(|item| match item {
-            Item::Good(record) => record.in_flight() && record.metadata.uid != run.uid(),
+            Item::Good(record) => record.in_flight() && record.phase != Phase::Held && record.metadata.uid != run.uid(),
             Item::Malformed(_) => true,
         })
     })

@@ -3,7 +3,9 @@
 //! The oldest request starts first, so none starves. The leader's node is last, because it needs a leader change. A
 //! blocked request is skipped until it is unblocked, so that one unhealthy node does not delay all others. A request
 //! that a run blocked keeps its place until it has been evaluated after that run. This module does not limit how
-//! many nodes may be unavailable.
+//! many nodes may be unavailable. If runs may overlap, `parallel` decides.
+
+mod parallel;
 
 use super::run::Run;
 use crate::api::{GateId, Phase, Reason, Trigger, after};
@@ -16,13 +18,31 @@ const STALE_BLOCK_SECONDS: i64 = 60;
 /// The sort key of a request: nodes that repeat last, before them the leader's node, then by age, then by name.
 pub(crate) type QueueKey<'a> = (Rank, bool, Option<jiff::Timestamp>, &'a str);
 
+/// Why a request waits in the queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Wait {
+    pub why: String,
+    /// It waits for another stage or for a slot, which can take hours.
+    pub is_long: bool,
+}
+
+impl Wait {
+    const fn short(why: String) -> Self {
+        Self { why, is_long: false }
+    }
+
+    fn behind(first: &Maintenance) -> Self {
+        Self::short(format!("{} is ahead in the queue ({})", first.node_name, first.metadata.name))
+    }
+}
+
 /// Why this request must wait in the queue, if so. Manual requests never wait.
-pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
+pub(super) fn wait_reason(run: &Run<'_>) -> Option<Wait> {
     if run.trigger() == Trigger::Manual {
         return None;
     }
     let Some(items) = run.current(&run.input.facts.maintenances, Maintenance::SPEC.max_age_seconds) else {
-        return Some("cannot read the other requests".to_owned());
+        return Some(Wait::short("cannot read the other requests".to_owned()));
     };
     let leader = run.input.placement.map(|seat| seat.node.as_str());
     let ended = run.input.facts.maintenances.good().filter(|one| one.phase.get().is_ok_and(Phase::is_terminal));
@@ -34,19 +54,21 @@ pub(super) fn wait_reason(run: &Run<'_>) -> Option<String> {
     for item in items {
         let one = match item {
             Item::Good(one) => one,
-            Item::Malformed(bad) => return Some(format!("{} is malformed and may be ahead in the queue", bad.object)),
+            Item::Malformed(bad) => {
+                return Some(Wait::short(format!("{} is malformed and may be ahead in the queue", bad.object)));
+            }
         };
         if one.metadata.name == run.name() {
-            own = Some(key_of(one));
+            own = Some(one);
         } else if is_queued(one, just_ended) && first.is_none_or(|first| key_of(one) < key_of(first)) {
             first = Some(one);
         }
     }
-    let Some(own) = own else { return Some("this Maintenance is not listed by the API yet".to_owned()) };
-    first.filter(|first| key_of(*first) < own).map(|first| {
-        let (node, name) = (&first.node_name, &first.metadata.name);
-        format!("{node} is ahead in the queue ({name})")
-    })
+    let Some(own) = own else { return Some(Wait::short("this Maintenance is not listed by the API yet".to_owned())) };
+    if run.input.settings.is_parallel() {
+        return parallel::wait(run, own, |one| key_of(one) < key_of(own));
+    }
+    first.filter(|first| key_of(*first) < key_of(own)).map(Wait::behind)
 }
 
 fn key_of<'a>(one: &'a Maintenance, leader: Option<&str>, repeats: &Repeats<'_>) -> QueueKey<'a> {

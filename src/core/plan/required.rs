@@ -55,6 +55,7 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
     if phase == Phase::Pending {
         // Shows whether another replica could lead if the leader's pod is on the target.
         sources.insert(SourceId::OwnPods);
+        sources.extend(crate::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
     }
     let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
     if phase.is_terminal() {

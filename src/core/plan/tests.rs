@@ -11,6 +11,7 @@ mod commands;
 mod crash;
 mod dns;
 mod failure;
+mod fleet;
 mod grant;
 mod happy;
 mod hooks;

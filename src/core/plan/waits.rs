@@ -54,7 +54,7 @@ pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
     let records = input.facts.maintenances.known()?;
     let block = |id| gates::spec_of(id).and_then(|gate| blocking(&run, gate, Moment::Start));
     let exclusive = block(GateId::Exclusive);
-    let queue = if exclusive.is_some() { None } else { Some(queue::wait_reason(&run)?) };
+    let queue = if exclusive.is_some() { None } else { Some(queue::wait_reason(&run)?.why) };
     let blocks_queue = exclusive.is_some() && run.status.blocked_since.is_none();
     let others = TURN_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
     let in_flight = input.facts.maintenances.good().filter(|one| one.in_flight());

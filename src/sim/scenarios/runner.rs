@@ -170,7 +170,9 @@ impl Simulation {
         };
         let kured = setup.kured.map(|(flags, sentinels)| {
             let doors = QueryService::new(Arc::clone(&cluster), plan.seed);
-            let kureds = Kureds::new(Arc::clone(&cluster), Arc::clone(&world), &NODES, flags, doors.clone(), plan.seed);
+            let nodes: Vec<&str> =
+                NODES.iter().chain(sentinels.iter().filter(|node| !NODES.contains(node))).copied().collect();
+            let kureds = Kureds::new(Arc::clone(&cluster), Arc::clone(&world), &nodes, flags, doors.clone(), plan.seed);
             for node in sentinels {
                 kureds.require(node, true);
             }

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::super::support::listing::read_built_in;
+use super::super::support::parallel::OtherRuns;
 use super::super::{Draft, GateInput};
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy};
 use crate::config::Database;
 use crate::facts::Pod;
+use crate::fleet::database_group;
 
 const READY: &str = "Ready instances";
 const ELSEWHERE: &str = "Ready instances on other nodes";
@@ -18,6 +20,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     }
     let pods = read_built_in(draft, SourceId::DatabasePods, &input.facts.database_pods);
     let Some(pods) = pods.filter(|pods| pods.complete) else { return };
+    let other_runs = OtherRuns::of(input);
     for database in &input.settings.databases {
         let selected_pods = pods.items.iter().copied().filter(|pod| {
             let selected =
@@ -27,12 +30,16 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         });
         // Deduplicate by name, because a pod that two entries select is listed twice.
         let instances: BTreeMap<&String, &Pod> = selected_pods.map(|pod| (&pod.metadata.name, pod)).collect();
+        let is_here = instances.values().any(|pod| pod.node_name.as_deref() == Some(input.target));
+        if !is_here && other_runs.members(&database_group(database)) > 0 {
+            continue;
+        }
         check_database(draft, input, database, &instances.into_values().collect::<Vec<_>>());
     }
 }
 
 fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
-    let (object, all) = (format!("database {} in {}", database.pods, database.namespace), database.instances);
+    let (object, all) = (database_group(database), database.instances);
     if pods.is_empty() && input.moment == Moment::Start {
         // A typo in the labels would otherwise silently protect nothing.
         let message = format!("{object} matches no pods; check its entry under [[databases]]");

@@ -23,6 +23,9 @@ fn kured(lock: Option<&str>) -> Value {
     });
     if let Some(lock) = lock {
         document["metadata"]["annotations"]["weave.works/kured-node-lock"] = json!(lock);
+        if lock.contains("maxOwners") {
+            document["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]);
+        }
     }
     document
 }
@@ -188,6 +191,7 @@ fn counts_other_unavailable_nodes() {
                 c.settings.limits.max_unavailable = 2;
                 c.facts.nodes = good(&[worker("worker1"), worker("worker2"), cordoned(not_ready(worker("worker3")))]);
                 c.facts.maintenances = good(&[run("worker3", "Draining")]);
+                lock(c, r#"{"maxOwners":2,"locks":[]}"#);
             },
             Status::Pass,
             Reason::Passed,

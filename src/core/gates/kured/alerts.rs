@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 
 use crate::api::{Evidence, Moment, Reason, SourceId, Status};
 use crate::facts::{Alert, Observation};
-use crate::gates::alerts::is_ignored;
+use crate::gates::alerts::{is_ignored, is_of_other_run};
+use crate::gates::support::parallel::OtherRuns;
 use crate::gates::support::reading::{may_be_a_dump, required};
 use crate::gates::{Draft, GateInput};
 use crate::kured::{Flag, Flags, host_of};
@@ -38,9 +39,11 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
         _ => {}
     }
     let firing_only = is_drained || flags.is_some_and(|flags| flags.bool(Flag::AlertFiringOnly) == Ok(true));
+    let other_runs = OtherRuns::of(input);
     let counts = |alert: &&Alert| {
         let is_pending = alert.labels.get("alertstate").is_some_and(|state| state == "pending");
         !(is_ignored(input, alert)
+            || is_of_other_run(&other_runs, alert)
             || settings.ignore_alerts.iter().any(|name| name == alert.name())
             || (firing_only && is_pending)
             || (is_drained && may_be_caused_by_drain(input, alert)))
@@ -69,4 +72,5 @@ fn may_be_caused_by_drain(input: &GateInput<'_>, alert: &Alert) -> bool {
 
 fn lost_pods(input: &GateInput<'_>, namespace: &str) -> bool {
     input.run.is_some_and(|run| run.workloads.iter().any(|workload| workload.namespace == namespace))
+        || OtherRuns::of(input).has_drained(namespace)
 }

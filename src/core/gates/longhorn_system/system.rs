@@ -89,6 +89,8 @@ pub(super) struct System<'a> {
     /// The names of the budgets in Longhorn's namespace. `None` if the list is incomplete.
     budgets: Option<BTreeSet<&'a str>>,
     ignored: BTreeSet<&'a str>,
+    /// The workers that have an active run, if runs may overlap.
+    busy: BTreeSet<&'a str>,
 }
 
 fn or_empty<T>(list: Option<List<'_, T>>) -> List<'_, T> {
@@ -120,6 +122,7 @@ impl<'a> System<'a> {
             unreadable: unreadable(&facts.longhorn_nodes),
             budgets: None,
             ignored: ignored(input),
+            busy: crate::gates::parallel::busy_nodes(input),
         };
         if verify {
             return Some(system);
@@ -219,6 +222,7 @@ impl<'a> System<'a> {
     pub fn is_checked(&self, name: &str) -> bool {
         match self.input.moment {
             Moment::Verify => name == self.input.target,
+            _ if name != self.input.target && self.busy.contains(name) => false,
             Moment::Handover => name != self.input.target && !self.is_ignored(name),
             _ => !self.is_ignored(name),
         }

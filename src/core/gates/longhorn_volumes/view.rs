@@ -1,6 +1,6 @@
 //! A volume joined with its replicas and engine, and helpers that format findings about it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -38,6 +38,8 @@ pub(super) struct LonghornIndex<'a> {
     pub settings: LonghornSettings<'a>,
     /// The database of each claim whose data also exists on other nodes.
     pub replicated_claims: BTreeMap<String, String>,
+    /// The workers that have an active run, if runs may overlap.
+    pub busy_nodes: BTreeSet<&'a str>,
     replicas: Option<Index<'a, Replica>>,
     engines: Option<Index<'a, Engine>>,
     attachments: BTreeMap<&'a str, &'a VolumeAttachment>,
@@ -77,6 +79,7 @@ impl<'a> LonghornIndex<'a> {
             nodes,
             settings,
             replicated_claims: super::local::replicated_claims(input),
+            busy_nodes: crate::gates::parallel::busy_nodes(input),
             replicas: replicas.map(|list| Index::new(list, |replica| &replica.volume)),
             engines: engines.map(|list| Index::new(list, |engine| &engine.volume)),
             attachments: attachments.filter_map(|one| Some((one.persistent_volume.as_deref()?, one))).collect(),

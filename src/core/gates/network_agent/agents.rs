@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use crate::api::{Evidence, GateId, Moment, Reason, Status};
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::nodes;
+use crate::gates::support::parallel::tolerated_failures;
 use crate::gates::support::reading::was_failing;
 use crate::gates::{Draft, GateInput};
 use crate::network::Plugin;
@@ -45,7 +46,7 @@ impl<'a> AgentChecker<'a> {
         };
         let mut checked = Vec::new();
         if with_others {
-            checked.extend(nodes::others(input, all).into_iter().filter(|node| !nodes::is_down(node)));
+            checked.extend(nodes::idle_others(input, all).into_iter().filter(|node| !nodes::is_down(node)));
         }
         if input.moment != Moment::Handover {
             checked.extend(target);
@@ -215,7 +216,7 @@ impl<'a> AgentChecker<'a> {
         let strict =
             |name: &str| name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_control_plane());
         let workers: BTreeSet<&str> = problems.iter().map(|one| one.node).filter(|name| !strict(name)).collect();
-        let limit = self.input.settings.limits.max_unavailable;
+        let limit = tolerated_failures(self.input);
         let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
         let after = matches!(self.input.moment, Moment::Verify | Moment::Settle);
         // The cordon does not help another node. A run that leaves its node cordoned does not settle.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Pods;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{DaemonSet, Node, PersistentVolume, Pod};
+use crate::gates::support::parallel::{OtherRuns, tolerated_failures};
 use crate::gates::support::reading::required;
 use crate::gates::support::{nodes, storage};
 use crate::gates::{Draft, GateInput};
@@ -78,7 +79,10 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
     if sets.iter().any(|set| serves_volumes(set)) {
         volumes = required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
     }
-    let is_checked = |node: &&Node| !nodes::is_down(node) && !nodes::is_ignored(input.settings, node);
+    let (other_runs, limit) = (OtherRuns::of(input), tolerated_failures(input));
+    let is_checked = |node: &&Node| {
+        !nodes::is_down(node) && !nodes::is_ignored(input.settings, node) && !other_runs.has(&node.metadata.name)
+    };
     let checked: Vec<&Node> = all_nodes.into_iter().filter(is_checked).collect();
     for set in sets {
         let served = served_volumes(input, set, &volumes);
@@ -86,7 +90,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
             continue;
         }
         let broken = broken_nodes(set, &daemons, &checked);
-        let is_tolerated = u32::try_from(broken.len()).unwrap_or(u32::MAX) < input.settings.limits.max_unavailable;
+        let is_tolerated = u32::try_from(broken.len()).unwrap_or(u32::MAX) < limit;
         for (node, why) in &broken {
             let (object, name) = (format!("DaemonSet {}", set.metadata.full_name()), &node.metadata.name);
             let message = format!("{object} is not Ready on node {name} ({why})");

@@ -46,6 +46,12 @@ pub(crate) fn is_ignored(settings: &Settings, node: &Node) -> bool {
     !node.is_control_plane() && settings.limits.ignore_nodes.contains(&node.metadata.name)
 }
 
+/// Like [`others`], without the nodes that another run is maintaining in parallel.
+pub(crate) fn idle_others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a Node> {
+    let busy = super::parallel::busy_nodes(input);
+    others(input, nodes).into_iter().filter(|node| !busy.contains(node.metadata.name.as_str())).collect()
+}
+
 /// All nodes except the target and ignored nodes. Control-plane nodes are never ignored.
 pub(crate) fn others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a Node> {
     let ignored: BTreeSet<&String> = input.settings.limits.ignore_nodes.iter().collect();

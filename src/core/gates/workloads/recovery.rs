@@ -10,8 +10,10 @@ use std::collections::BTreeMap;
 
 use crate::api::record::WorkloadRecord;
 use crate::api::{Evidence, GateId, Reason, SourceId};
+use crate::drain::is_failing;
 use crate::facts::{Metadata, Pod, ReplicaSet};
 use crate::gates::support::listing::read_built_in;
+use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput};
 use crate::text::excerpt;
 
@@ -108,11 +110,18 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, Str
     if draft.is_blocking() {
         return Err(draft.finish("").message);
     }
-    let record = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| WorkloadRecord {
-        kind: kind.to_owned(),
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        ready: workload.count(Pod::is_ready),
+    let other_runs = OtherRuns::of(input);
+    let is_starting =
+        |pod: &Pod| !(pod.is_ready() || pod.is_terminating() || pod.is_finished() || is_failing(pod, input.now));
+    let record = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
+        // The replacements of other runs' pods count as Ready. Otherwise they would later stand in for this run's.
+        let returning = workload.count(is_starting).min(other_runs.members(&format!("{kind} {namespace}/{name}")));
+        WorkloadRecord {
+            kind: kind.to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            ready: workload.count(Pod::is_ready) + returning,
+        }
     };
     Ok(workloads
         .into_iter()
@@ -122,18 +131,30 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, Str
         .collect())
 }
 
+/// Whether a pod is not Ready because of another run: it is on that run's node, or was created after this run's drain.
+fn is_of_other_run(input: &GateInput<'_>, other_runs: &OtherRuns<'_>, pod: &Pod) -> bool {
+    let node = pod.node_name.as_deref().unwrap_or_default();
+    // A ReplicaSet replaces a pod as soon as it terminates.
+    let is_replaced = pod.is_finished() || (pod.is_terminating() && !pod.is_controlled_by("StatefulSet"));
+    let committed = input.run.and_then(|run| run.committed_at);
+    let is_new = pod.metadata.created.zip(committed).is_some_and(|(created, committed)| created > committed);
+    !pod.is_ready() && !is_replaced && node != input.target && (is_new || other_runs.has(node))
+}
+
 /// Blocks for each recorded workload that has fewer Ready pods than before, unless it was scaled down.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
     let Some(mut workloads) = read(draft, input) else { return };
+    let other_runs = OtherRuns::of(input);
     for WorkloadRecord { kind, namespace, name, ready: before } in &run.workloads {
         let workload = workloads.remove(&(namespace.as_str(), kind.as_str(), name.as_str())).unwrap_or_default();
         let desired = workload.desired.unwrap_or(if SCALED_KINDS.contains(&kind.as_str()) { 0 } else { *before });
         let (ready, expected) = (workload.count(Pod::is_ready), desired.min(*before));
-        if ready >= expected {
+        let object = format!("{kind} {namespace}/{name}");
+        let theirs = workload.count(|pod| is_of_other_run(input, &other_runs, pod)).min(other_runs.members(&object));
+        if ready + theirs >= expected {
             continue;
         }
-        let object = format!("{kind} {namespace}/{name}");
         let message = format!("{object} has not recovered ({ready}/{expected} Ready): {}", workload.shortfall_cause());
         let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {expected}"));
         // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.

@@ -206,7 +206,7 @@ impl<'a> Timeline<'a> {
 
     /// Starts as many of the nodes as the night allows.
     fn play(&mut self, entries: &[&'a Entry]) {
-        let order = Order::of(&self.fleet);
+        let order = Order::of(&self.fleet, self.input.now);
         let lane_of = |entry: &Entry| {
             let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
             Lane { is_unattended: !entry.manual, stage, pool: self.fleet.place(&entry.node).pool_name() }

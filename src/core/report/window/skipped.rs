@@ -21,10 +21,18 @@ pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
         .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
         // A request created after the window closed does not belong to it.
         .filter(|record| record.created().is_none_or(|at| at < ends))
+        .filter(|record| uses_window(input, record))
         .map(|record| skip(record, cause(input, record, stopped.as_deref())))
         .collect();
     found.sort_by_cached_key(|one| (one.reported.asked_at.clone(), one.reported.record.clone()));
     found
+}
+
+/// Whether the reported window is one of those of the request's pool.
+fn uses_window(input: &WindowInput<'_>, record: &Maintenance) -> bool {
+    let name = record.status.as_ref().map(|status| &status.pool);
+    let pool = input.settings.pools.iter().find(|pool| Some(&pool.name) == name);
+    pool.is_none() || input.settings.schedule_of(pool).zone_of(&input.span.opening).is_some()
 }
 
 /// Names the run that stopped this occurrence by failing or being held, if any.

@@ -104,7 +104,21 @@ fn another_node_can_be_drained_after_a_failed_drain() {
     assert_eq!(result.violations, Vec::new());
 }
 
-/// With `max_unavailable = 2`, two workers are drained concurrently although their pods share budgets.
+/// Sets `maxUnavailable` in the budgets of all applications.
+fn set_budgets(sim: &Simulation, limit: i64) {
+    sim.with(|_, inner, _| {
+        let budgets =
+            inner.store.all("policy", "poddisruptionbudgets").filter(|one| one["metadata"]["namespace"] == "default");
+        let names: Vec<String> = budgets.map(|one| object::name(one).to_owned()).collect();
+        for name in names {
+            let key = ObjectKey::new("policy", "poddisruptionbudgets", "default", &name);
+            inner.store.edit(&key, |budget| budget["spec"]["maxUnavailable"] = limit.into());
+        }
+    });
+}
+
+/// With `max_unavailable = 2`, two workers are drained concurrently, and their pods share budgets that are tightened
+/// once both runs have started.
 #[test]
 fn drains_two_workers_concurrently() {
     const OTHER: &str = "w2-too";
@@ -125,8 +139,18 @@ fn drains_two_workers_concurrently() {
         script: |sim| {
             Box::pin(async move {
                 let person = Person::new(sim, "person");
+                set_budgets(sim, 11);
+                sleep(Duration::from_secs(5)).await;
                 person.request_reboot(RECORD, "w1").await;
                 person.request_reboot(OTHER, "w2").await;
+                let has_started = |name: &str| {
+                    let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", name));
+                    record.is_some_and(|record| record.at("/status/node").is_some())
+                };
+                while !(has_started(RECORD) && has_started(OTHER)) {
+                    sleep(Duration::from_millis(10)).await;
+                }
+                set_budgets(sim, 1);
                 let ended = |sim: &Simulation| {
                     let other = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", OTHER));
                     other.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && is_finished(&record))

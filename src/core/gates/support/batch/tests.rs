@@ -143,7 +143,16 @@ fn batch_matches_per_node_evaluation() {
         let mut world = world();
         mutate(&mut world);
         assert!(assert_same_findings(row, case(&mut world, CellVerdict::Green)) != healthy, "{row} changes nothing");
-        let variants: [fn(&mut Case); 4] = [
+        let variants: [fn(&mut Case); 5] = [
+            |case| {
+                let pools =
+                    "pools = [{ name = 'two', selector = 'kubernetes.io/hostname in (w2,w3)', max_unavailable = 2 },
+                    { name = 'rest' }]";
+                case.settings.pools = crate::config::Settings::parse(pools, "pools").expect("valid").pools;
+                let run =
+                    json!({"metadata": {"name": "w4-1"}, "spec": {"nodeName": "w4"}, "status": {"phase": "Acting"}});
+                case.facts.maintenances = crate::gates::testing::good(&[run]);
+            },
             |case| case.settings.limits.max_unavailable = 2,
             |case| case.settings.limits.ignore_nodes = vec!["w1".to_owned()],
             |case| case.settings.gates = [(GateId::NodesReady, Policy::Warn), (GateId::Backups, Policy::Off)].into(),

@@ -1,13 +1,15 @@
 //! Shares one finding among all healthy workers for the cluster-wide gates at `start`.
 //!
-//! A gate's outlier nodes are evaluated individually. Two of the other nodes are sampled, and their finding is reused
-//! only if it is the same apart from the node name. A gate opts in with `Options::batch`.
+//! A gate's outlier nodes are evaluated individually. Two of the other nodes in each pool and zone are sampled, and
+//! their finding is reused only if it is the same apart from the node name. A gate opts in with `Options::batch`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::Finding;
 use crate::facts::Node;
+use crate::fleet::Place;
 use crate::gates::control_plane::etcd;
+use crate::gates::parallel::busy_nodes;
 use crate::gates::{GateInput, GateSpec};
 
 /// Returns the finding for each input, or `None` if the gate must be evaluated per node.
@@ -17,19 +19,36 @@ pub(super) fn check_each(
     inputs: &[GateInput<'_>],
     special: &BTreeSet<&str>,
 ) -> Option<Vec<Finding>> {
-    let workers = no_target.facts.nodes.good().filter(|node| is_ordinary_worker(no_target, node));
-    let plain: BTreeSet<&str> =
-        workers.map(|node| node.metadata.name.as_str()).filter(|name| !special.contains(name)).collect();
+    let busy = busy_nodes(no_target);
+    let mut places: BTreeMap<(Option<&str>, &str), BTreeSet<&str>> = BTreeMap::new();
+    for node in no_target.facts.nodes.good().filter(|node| is_ordinary_worker(no_target, node)) {
+        let (name, place) = (node.metadata.name.as_str(), Place::of(no_target.settings, node));
+        if !special.contains(name) && !busy.contains(name) && !place.is_server {
+            places.entry((place.pool_name(), place.zone)).or_default().insert(name);
+        }
+    }
+    let models: Vec<_> = places.values().filter_map(|plain| Some((plain, model(gate, inputs, plain)?))).collect();
+    let result = |input: &GateInput<'_>| match models.iter().find(|(plain, _)| plain.contains(input.target)) {
+        Some((_, Model { finding, node: Some(node) })) => retarget(finding, node, input.target),
+        Some((_, Model { finding, node: None })) => finding.clone(),
+        None => (gate.check)(input),
+    };
+    (!models.is_empty()).then(|| inputs.iter().map(result).collect())
+}
+
+/// The finding that some workers share, and the node name in it, if any.
+struct Model<'a> {
+    finding: Finding,
+    node: Option<&'a str>,
+}
+
+fn model<'a>(gate: &GateSpec, inputs: &[GateInput<'a>], plain: &BTreeSet<&str>) -> Option<Model<'a>> {
     // Sample from the end, because messages and evidence name the first nodes of a list.
     let mut samples = inputs.iter().rev().filter(|input| plain.contains(input.target));
     let (one, other) = (samples.next()?, samples.next()?);
-    let (model, second_sample) = ((gate.check)(one), (gate.check)(other));
-    let names_its_node = model != second_sample;
-    let finding_for = |target: &str| if names_its_node { retarget(&model, one.target, target) } else { model.clone() };
-    let result = |input: &GateInput<'_>| {
-        if plain.contains(input.target) { finding_for(input.target) } else { (gate.check)(input) }
-    };
-    (finding_for(other.target) == second_sample).then(|| inputs.iter().map(result).collect())
+    let (finding, second_sample) = ((gate.check)(one), (gate.check)(other));
+    let node = (finding != second_sample).then_some(one.target);
+    node.is_none_or(|node| retarget(&finding, node, other.target) == second_sample).then_some(Model { finding, node })
 }
 
 /// Whether the node is an ordinary worker.

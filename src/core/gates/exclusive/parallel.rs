@@ -1,0 +1,133 @@
+//! Checks that the target may be down together with the nodes of the other runs. See [`crate::fleet`] for the rules.
+//!
+//! The pods, budgets and volumes are not among the gate's sources, because only runs in parallel need them. The planner
+//! requires [`fleet::READS`] before such a run starts.
+
+use std::collections::BTreeSet;
+
+use crate::api::{Action, Evidence, Moment, Phase, Reason, SourceId};
+use crate::facts::Maintenance;
+use crate::fleet::{self, Conflict, Fleet, Members, Quorums, Separation};
+use crate::gates::{Draft, GateInput};
+use crate::kured::{LockLocations, find_locks, hold};
+use crate::text::count;
+
+pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fleet<'a>) {
+    let others: Vec<&Maintenance> = fleet.active().filter(|run| run.node_name != input.target).collect();
+    if input.moment == Moment::Handover {
+        check_new_replicas(input, draft, &others);
+    }
+    if input.moment != Moment::Start {
+        return;
+    }
+    let conflict = others.iter().find_map(|run| Some((run.node_name.as_str(), separation(input, fleet, run)?)));
+    if let Some((node, why)) = conflict.or_else(|| shared_quorum(input, draft, &others)) {
+        report(draft, node, &why);
+    }
+    if !draft.is_blocking() {
+        check_concurrency(input, draft);
+    }
+}
+
+/// The nodes that share a quorum or a volume with the active runs.
+pub(super) fn conflicting<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+    let runs: Vec<&Maintenance> = input.facts.maintenances.good().filter(|run| fleet::is_active(run)).collect();
+    if !input.settings.is_parallel() || runs.is_empty() {
+        return BTreeSet::new();
+    }
+    let (quorums, others) = (Quorums::of(input.facts, input.settings), members_of(&runs));
+    let nodes = input.facts.nodes.good().map(|node| node.metadata.name.as_str());
+    nodes.filter(|node| quorums.conflict(node, &others).is_some()).collect()
+}
+
+fn members_of<'a>(runs: &[&'a Maintenance]) -> Vec<(&'a str, &'a Members)> {
+    runs.iter().map(|run| (run.node_name.as_str(), &run.members)).collect()
+}
+
+fn report(draft: &mut Draft<'_>, node: &str, why: &str) {
+    let evidence = Evidence::new(format!("Node {node}"), "maintenance", "in flight", "finished");
+    draft.block(Reason::ParallelRunConflict, format!("{node} is under maintenance, and {why}"), evidence);
+}
+
+fn zone_name(zone: &str) -> String {
+    if zone.is_empty() { "no zone".to_owned() } else { format!("zone {zone}") }
+}
+
+/// Why the target may not overlap with this run, whatever it hosts.
+fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &Maintenance) -> Option<String> {
+    let (own, other) = (fleet.place(input.target), fleet.place(&run.node_name));
+    match own.separation(&other) {
+        Some(Separation::Server) => Some("a control-plane node is maintained alone".to_owned()),
+        Some(Separation::Pool) => Some("nodes in a pool are not maintained together with other nodes".to_owned()),
+        Some(Separation::Zone) => Some(format!(
+            "maint works on one zone at a time: it is in {}, {} is in {}",
+            zone_name(other.zone),
+            input.target,
+            zone_name(own.zone)
+        )),
+        None => {
+            let uses_kured = input.run?.action? == Action::Kured;
+            let is_mixed = uses_kured != (run.action == Action::Kured);
+            (is_mixed && fleet::kured_concurrency(input.facts).is_some())
+                .then(|| "only one of the runs uses kured, whose lock the other holds until it ends".to_owned())
+        }
+    }
+}
+
+fn shared_quorum<'a>(
+    input: &GateInput<'a>,
+    draft: &mut Draft<'a>,
+    others: &[&'a Maintenance],
+) -> Option<(&'a str, String)> {
+    if others.is_empty() {
+        return None;
+    }
+    // These calls report what is unreadable or malformed.
+    let facts = input.facts;
+    draft.read(SourceId::TargetPods, &facts.target_pods);
+    draft.read(SourceId::PodDisruptionBudgets, &facts.pod_disruption_budgets);
+    draft.read(SourceId::StatefulSets, &facts.stateful_sets);
+    draft.read(SourceId::ReplicaSets, &facts.replica_sets);
+    draft.read(SourceId::LonghornReplicas, &facts.longhorn_replicas);
+    let quorums = Quorums::around(facts, input.settings, input.target);
+    let Conflict { node, shared } = quorums.conflict(input.target, &members_of(others))?;
+    Some((node, format!("{shared} cannot also lose {}", input.target)))
+}
+
+/// Longhorn may have placed a replica between the start and the cordon. Of two such runs, the first by name goes ahead
+/// unless the other is committed.
+fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&Maintenance]) {
+    let goes_first = |run: &&&Maintenance| {
+        run.phase != Phase::Settling
+            && (run.phase.get().is_ok_and(Phase::is_committed) || run.node_name.as_str() < input.target)
+    };
+    let first: Vec<&str> = others.iter().filter(goes_first).map(|run| run.node_name.as_str()).collect();
+    if first.is_empty() {
+        return;
+    }
+    let quorums = Quorums::around(input.facts, input.settings, input.target);
+    let shared = first.into_iter().find_map(|node| Some((node, quorums.shared_volume(input.target, node)?)));
+    if let Some((node, volume)) = shared {
+        report(draft, node, &format!("Longhorn volume {volume} cannot also lose {}", input.target));
+    }
+}
+
+/// A run without a slot in kured's lock would stay drained until another node has returned. A Held run counts while it
+/// has an entry.
+fn check_concurrency(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    let LockLocations::Found(places) = find_locks(input.facts) else { return };
+    let Some(lowest) = places.iter().min_by_key(|place| place.concurrency) else { return };
+    let locks = places.iter().filter_map(|place| hold::read(place).ok().flatten());
+    let holders: BTreeSet<String> = locks.flat_map(|lock| lock.entries).map(|entry| entry.node_id).collect();
+    let takes_slot = |run: &&Maintenance| {
+        run.node_name != input.target
+            && (fleet::is_active(run) || (run.in_flight() && holders.contains(&run.node_name)))
+    };
+    let (taken, limit) = (input.facts.maintenances.good().filter(takes_slot).count(), lowest.concurrency);
+    if taken >= limit {
+        let runs = count(taken, "other run");
+        let message = format!("with {runs} in flight, the limit of {limit} is reached (kured's --concurrency)");
+        let evidence = Evidence::new(lowest.object(), "--concurrency", limit.to_string(), format!("more than {taken}"));
+        draft.block(Reason::TooManyUnavailable, message, evidence);
+    }
+}

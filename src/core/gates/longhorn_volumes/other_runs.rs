@@ -1,0 +1,32 @@
+//! Excuses the problems of a volume that another run causes. That run does not end before the volume has recovered.
+
+use super::view::{Problem, ReplicaState, VolumeState};
+use crate::api::{Moment, Reason, Status};
+
+/// Whether another run explains the problem, and the target holds no replica that the volume is about to lose.
+pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
+    let (busy, volume) = (&view.cluster.busy_nodes, view.volume);
+    let is_away = |node: &str| node != view.target() && busy.contains(node);
+    if problem.status != Status::Block || !busy.iter().any(|node| is_away(node)) || volume.robustness == "faulted" {
+        return false;
+    }
+    let Some(replicas) = view.replica_states() else { return false };
+    if replicas.iter().any(|state| state.on_target && !(view.moment() == Moment::Settle && state.healthy)) {
+        return false;
+    }
+    match problem.reason {
+        Reason::LonghornVolumeDegraded | Reason::LonghornVolumeRebuilding | Reason::LonghornVolumeFaulted => {
+            let is_theirs = |state: &ReplicaState<'_>| is_away(&state.object.node);
+            let accounted = replicas.iter().filter(|state| state.healthy || is_theirs(state)).count();
+            replicas.iter().any(is_theirs) && i64::try_from(accounted).is_ok_and(|all| all >= volume.number_of_replicas)
+        }
+        // The volume follows an evicted pod.
+        Reason::LonghornVolumeInTransition => {
+            let input = view.cluster.input;
+            let limit = input.settings.longhorn.transition_stuck_seconds;
+            volume.current_node != view.target()
+                && problem.since.is_none_or(|since| input.now.duration_since(since).as_secs() <= limit)
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,72 @@
+//! What the gates must not hold against a run because another run causes it.
+//!
+//! While runs may overlap, a worker with an active run is expected to be drained or down. Its own run watches it and
+//! becomes Held if it fails. From then on the node counts like any other that fails.
+
+use std::collections::BTreeSet;
+
+use crate::facts::Maintenance;
+use crate::fleet::{self, Fleet};
+use crate::gates::GateInput;
+
+/// The active runs of workers, which may include the target's. Empty if runs never overlap.
+fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a Maintenance> {
+    if !input.settings.is_parallel() || !input.facts.maintenances.good().any(fleet::is_active) {
+        return Vec::new();
+    }
+    let fleet = Fleet::of(input.facts, input.settings);
+    fleet.active().filter(|run| !fleet.place(&run.node_name).is_server).collect()
+}
+
+/// The workers with an active run, which may include the target.
+pub(crate) fn busy_nodes<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+    worker_runs(input).into_iter().map(|run| run.node_name.as_str()).collect()
+}
+
+/// The active runs of the other workers.
+#[derive(Debug, Clone)]
+pub(crate) struct OtherRuns<'a>(Vec<&'a Maintenance>);
+
+impl<'a> OtherRuns<'a> {
+    pub(crate) fn of(input: &GateInput<'a>) -> Self {
+        Self(worker_runs(input).into_iter().filter(|run| run.node_name != input.target).collect())
+    }
+
+    /// Whether one of them is on this node.
+    pub(crate) fn has(&self, node: &str) -> bool {
+        self.0.iter().any(|run| run.node_name == node)
+    }
+
+    /// Whether one of them evicts pods of this namespace.
+    pub(crate) fn has_drained(&self, namespace: &str) -> bool {
+        self.0.iter().any(|run| run.workload_namespaces.contains(namespace))
+    }
+
+    /// How many members of a group their nodes had at the start.
+    pub(crate) fn members(&self, group: &str) -> i64 {
+        self.0.iter().filter_map(|run| run.members.get(group)).fold(0, |sum, count| sum.saturating_add(*count))
+    }
+
+    /// A minimum for cluster DNS, without the replicas that these runs took. At least one must remain.
+    pub(crate) fn dns_minimum(&self, configured: u32) -> usize {
+        let left = i64::from(configured).saturating_sub(self.members(fleet::DNS)).max(configured.min(1).into());
+        usize::try_from(left).unwrap_or(usize::MAX)
+    }
+}
+
+/// Failing workers only warn while there are fewer of them than this. Other runs use up the same limit.
+///
+/// Most gates do not count by pool, so the highest limit applies to the nodes of every pool. Gate `exclusive` enforces
+/// each pool's own limit.
+pub(crate) fn tolerated_failures(input: &GateInput<'_>) -> u32 {
+    let settings = input.settings;
+    if !settings.is_parallel() {
+        return settings.limits.max_unavailable;
+    }
+    let fleet = Fleet::of(input.facts, settings);
+    let place = fleet.place(input.target);
+    let pools = settings.pools.iter().filter(|_| place.pool.is_some()).map(|pool| fleet.limit(Some(pool)));
+    let limit = pools.max().unwrap_or(settings.limits.max_unavailable);
+    let others = OtherRuns::of(input).0.into_iter().filter(|run| place.counts(&fleet.place(&run.node_name)));
+    limit.saturating_sub(u32::try_from(others.count()).unwrap_or(u32::MAX))
+}

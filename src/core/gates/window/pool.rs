@@ -1,0 +1,47 @@
+//! Checks the pace of a pool: its canary node comes first, and every node soaks after its run.
+
+use jiff::Timestamp;
+
+use crate::api::{Evidence, Reason, SelfResolving, Status};
+use crate::config::Pool;
+use crate::fleet::{CanaryNode, Fleet};
+use crate::gates::{Draft, GateInput};
+use crate::text::{count, list};
+
+pub(super) fn check(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, pool: &Pool, occurrence: &str) {
+    let (node, state, until) = match fleet.canary(pool, occurrence, input.now) {
+        CanaryNode::Passed | CanaryNode::Next => return check_soak(input, draft, fleet, pool),
+        CanaryNode::Running(node) => (node, "has not been verified yet".to_owned(), None),
+        CanaryNode::Soaking(node, until) => (node, format!("is soaking until {until}"), Some(until)),
+        CanaryNode::Down(node) => (node, "is no longer Ready".to_owned(), None),
+    };
+    // Other gates report the state of the target itself.
+    if node != input.target {
+        let message = format!("{node}, the canary node of pool {}, {state}", pool.name);
+        let evidence = Evidence::new(format!("Node {node}"), "canary", state, "verified, soaked and Ready");
+        block(draft, Reason::PoolCanaryPending, message, evidence, until);
+    }
+}
+
+fn check_soak(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, pool: &Pool) {
+    let mut soaking = fleet.soaking(pool, input.now);
+    soaking.remove(input.target);
+    let Some(&until) = soaking.values().min().filter(|_| fleet.free_slots(input.target, input.now) == 0) else {
+        return;
+    };
+    let message = format!(
+        "pool {} has no free slot while it soaks {} ({}); the first soak ends at {until}",
+        pool.name,
+        count(soaking.len(), "node"),
+        list(soaking.keys(), 3)
+    );
+    let evidence = Evidence::new(format!("pool {}", pool.name), "soak_seconds", "soaking", "a free slot");
+    block(draft, Reason::PoolSoaking, message, evidence, Some(until));
+}
+
+fn block(draft: &mut Draft<'_>, reason: Reason, message: String, evidence: Evidence, until: Option<Timestamp>) {
+    draft.add(Status::Block, reason, message, None, vec![evidence]);
+    if until.is_some() {
+        draft.set_self_resolving(SelfResolving::Yes, until);
+    }
+}
