@@ -28,6 +28,7 @@ use crate::api::{Phase, SourceId, after};
 use crate::config::{NodeLimit, Pool, Settings};
 use crate::facts::{Facts, Maintenance, Node, TriState};
 use crate::kured::{LockLocations, find_locks};
+use crate::mutant;
 use crate::windows::Schedule;
 
 pub use order::{Order, Stage};
@@ -133,6 +134,7 @@ impl<'a> Place<'a> {
     pub fn of(settings: &'a Settings, node: &'a Node) -> Self {
         let pool = settings.pool_of(node);
         let zone = pool.and_then(|pool| node.metadata.labels.get(&pool.zone_label)).map_or("", String::as_str);
+        mutant!(MixesZones => let zone = "");
         let is_member = node.is_etcd()
             || node.condition("EtcdIsVoter").is_some()
             || settings.control_plane.etcd_members.contains(&node.metadata.name);
@@ -226,6 +228,7 @@ impl<'a> Fleet<'a> {
 
     /// How many nodes of a pool, or of those without one, may start in one window occurrence. `None` is no limit.
     pub fn nodes_per_window(&self, pool: Option<&Pool>) -> Option<u32> {
+        mutant!(OverfillsWindows => return None);
         pool.map_or(Some(self.settings.max_nodes_per_window), |pool| pool.max_nodes_per_window)
     }
 
@@ -270,6 +273,7 @@ impl<'a> Fleet<'a> {
 
     /// The state of a pool's canary node in a window occurrence. If its run is cancelled, the next node takes its place.
     pub fn canary(&self, pool: &Pool, occurrence: &str, now: Timestamp) -> CanaryNode<'a> {
+        mutant!(SkipsCanaryNode => return CanaryNode::Passed);
         let counts =
             |run: &&Maintenance| run.occurrence.as_deref() == Some(occurrence) && run.phase != Phase::Cancelled;
         let runs: Vec<&Maintenance> = self.runs_of(Some(pool)).filter(counts).collect();

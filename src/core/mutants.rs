@@ -58,6 +58,14 @@ mutants! {
     OverridesAll, "overrides-all", "an operator can override every gate";
     CountsTerminating, "counts-terminating", "a terminating DNS endpoint counts as ready";
     DrainsItsOwnNode, "drains-its-own-node", "the leader ignores where its own pod runs";
+    IgnoresBlackouts, "ignores-blackouts", "a blackout closes no window";
+    IgnoresBreaker, "ignores-breaker", "an unattended run starts while the circuit breaker is open";
+    IgnoresApproval, "ignores-approval", "in mode approve, a run starts without an approval";
+    // Pools.
+    MixesZones, "mixes-zones", "the nodes of a pool count as one zone";
+    SkipsCanaryNode, "skips-canary-node", "a pool does not wait for its canary node";
+    OverfillsWindows, "overfills-windows", "any number of nodes start in a window";
+    SharesQuorums, "shares-quorums", "two runs may share a volume or a quorum";
     // Before commit.
     WritesTermZero, "writes-term-zero", "the owner annotation does not carry the leader's term";
     SkipsGatesAtHandover, "skips-gates-at-handover", "the results of the hand-over gates are ignored";

@@ -15,12 +15,14 @@ mod searches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use jiff::civil::date;
 use maint_core::mutants::{Mutant, plant};
 
 use crate::batch::{self, SimulationCase};
 use crate::faults::{Chances, Family, Fault, FaultKind};
 use crate::invariants::{INVARIANTS, Invariant, Violation};
 use crate::scenarios::kured::{self, Chaos};
+use crate::scenarios::year::{self, Period, Site, YEAR};
 use crate::scenarios::{self, Plan, REPLICAS, Scenario, Transport};
 
 use searches::SEARCHES;
@@ -47,6 +49,8 @@ enum Source {
     KuredRandom,
     /// The simulations of one family in `maint sim`.
     Sweep(Family),
+    /// The year of a cluster, from the first to the last of these months.
+    Year(Site, i8, i8),
 }
 
 /// The search for one mutant.
@@ -91,7 +95,7 @@ impl Source {
     /// The maximum number of seeds per mutant.
     const fn max_seeds(self) -> u64 {
         match self {
-            Self::Plain(_) | Self::Kured(_) => MAX_SCENARIO_SEEDS,
+            Self::Plain(_) | Self::Kured(_) | Self::Year(..) => MAX_SCENARIO_SEEDS,
             Self::Crash(_) => MAX_WRITES,
             Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
         }
@@ -123,6 +127,11 @@ impl Source {
             }
             Self::KuredRandom => {
                 crate::sample::block_on(kured::simulate_random(Transport::Typed, &Chaos::of(seed))).violations
+            }
+            Self::Year(site, first, last) => {
+                let days = date(YEAR, first, 1)..=date(YEAR, last, 1).last_of_month();
+                let period = Period { days, has_whole_days: false };
+                crate::sample::block_on(year::simulate(Transport::Typed, site, &period, &plain)).violations
             }
             Self::Sweep(family) => {
                 let drawn = SimulationCase::of(seed);

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::api::names::LABEL_DNS;
 use crate::config::{Database, Settings};
 use crate::facts::{Facts, Metadata, OwnerReference, Pod, PodDisruptionBudget, ReplicaSet, StatefulSet};
+use crate::mutant;
 
 /// The number of a node's pods in each group, by the group's name.
 pub type Members = BTreeMap<String, i64>;
@@ -94,6 +95,7 @@ impl<'a> Quorums<'a> {
 
     /// What cannot lose `node` while the `others`, each with its members, are down.
     pub fn conflict<'n>(&self, node: &str, others: &[(&'n str, &Members)]) -> Option<Conflict<'n>> {
+        mutant!(SharesQuorums => return None);
         let of_volume = others.iter().find_map(|&(other, _)| {
             Some(Conflict { node: other, shared: format!("Longhorn volume {}", self.shared_volume(node, other)?) })
         });

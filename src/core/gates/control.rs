@@ -159,6 +159,7 @@ fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
 }
 
 fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    mutant!(IgnoresBreaker => return);
     match Breaker::of(input.facts, input.settings, input.now) {
         Ok(state) if state.is_open() => {
             let message = format!("the circuit breaker is open, because {}", state.cause());
@@ -174,6 +175,7 @@ fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
 }
 
 fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    mutant!(IgnoresApproval if input.settings.mode == Mode::Approve => return);
     let is_approved = || match input.run {
         Some(run) => run.is_approved,
         None => approved_nodes(input).any(|node| node == input.target),

@@ -3,6 +3,7 @@
 use jiff::SignedDuration;
 
 use crate::config::{Blackout, Settings, Window};
+use crate::mutant;
 
 /// The windows, the blackouts that close them, and the time that a run needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +18,7 @@ impl Settings {
     /// The schedule with all configured windows.
     pub fn schedule(&self) -> Schedule<'_> {
         let expected = SignedDuration::from_secs(self.expected_duration_seconds);
+        mutant!(IgnoresBlackouts => return Schedule::new(&self.windows, expected));
         Schedule { blackouts: &self.blackouts, ..Schedule::new(&self.windows, expected) }
     }
 }

@@ -3,8 +3,9 @@
 use maint_core::mutants::Mutant;
 
 use super::Search;
-use super::Source::{self, Crash, Kured, KuredRandom, Plain, Slow, Sweep};
+use super::Source::{self, Crash, Kured, KuredRandom, Plain, Slow, Sweep, Year};
 use crate::faults::Family;
+use crate::scenarios::year::Site::{NineNodes, ThreeNodes};
 
 const fn search(bug: Mutant, source: Source, first: u64) -> Search {
     Search { bug, source, first }
@@ -27,6 +28,14 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::CountsTerminating, Plain("dns-ends"), 1),
     search(Mutant::DrainsItsOwnNode, Plain("leader-on-target"), 1),
     search(Mutant::IgnoresReplacements, Sweep(Family::Plain), 1),
+    search(Mutant::IgnoresBlackouts, Year(ThreeNodes, 3, 3), 1),
+    search(Mutant::IgnoresBreaker, Year(ThreeNodes, 1, 3), 1),
+    search(Mutant::IgnoresApproval, Year(ThreeNodes, 6, 6), 1),
+    // Pools.
+    search(Mutant::MixesZones, Year(NineNodes, 3, 5), 1),
+    search(Mutant::SkipsCanaryNode, Year(NineNodes, 3, 5), 1),
+    search(Mutant::OverfillsWindows, Year(ThreeNodes, 3, 3), 1),
+    search(Mutant::SharesQuorums, Year(NineNodes, 3, 6), 1),
     // Before commit.
     search(Mutant::WritesTermZero, Plain("drain"), 1),
     search(Mutant::SkipsGatesAtHandover, Sweep(Family::Plain), 1),
