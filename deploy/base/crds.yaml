@@ -701,6 +701,10 @@ spec:
                   Why the run is backing out. Meanwhile, `message` can describe what it is
                   waiting for.
                 type: string
+              excludedAt:
+                description: When maint observed that it had excluded the node from external load balancers.
+                nullable: true
+                type: string
               findings:
                 description: The latest findings that did not pass, worst first.
                 items:
@@ -847,6 +851,114 @@ spec:
                 description: When the run last entered Held. It stays set after the run resumes.
                 nullable: true
                 type: string
+              heldFrom:
+                description: "While the run is held because of a post-hook: where it continues."
+                nullable: true
+                properties:
+                  outcome:
+                    default: ""
+                    description: The outcome in that phase.
+                    type: string
+                  phase:
+                    default: ""
+                    description: The phase that ran the hook.
+                    type: string
+                type: object
+              hooks:
+                description: The hooks that apply to the run, in the order of their pre steps.
+                items:
+                  description: A hook that applies to the run.
+                  properties:
+                    name:
+                      default: ""
+                      description: The name of the hook in the service's configuration.
+                      type: string
+                    post:
+                      description: The step after verification or a rollback, if the hook has one.
+                      nullable: true
+                      properties:
+                        attempt:
+                          default: 0
+                          description: >-
+                            The number of the latest attempt, starting at 1. It is written before the
+                            attempt starts.
+                          format: int64
+                          type: integer
+                        deadline:
+                          description: When the attempt times out, or by when its Job must have stopped.
+                          type: string
+                        failures:
+                          default: 0
+                          description: The failed attempts since the start or the last `resume`.
+                          format: int64
+                          type: integer
+                        job:
+                          description: >-
+                            The Job of the latest attempt, in namespace `maint-hooks`. Empty for an HTTP
+                            call.
+                          type: string
+                        jobSeen:
+                          description: maint has observed that Job, and does not create it again.
+                          type: boolean
+                        message:
+                          description: Why the latest attempt failed.
+                          type: string
+                        notBefore:
+                          description: >-
+                            The earliest time of the next attempt, or at which a missing Job counts as
+                            stopped.
+                          type: string
+                        state:
+                          default: ""
+                          description: "`Waiting`, `Running`, `Stopping`, `Passed`, `Failed` or `Accepted`."
+                          type: string
+                      type: object
+                    pre:
+                      description: The step before the drain, if the hook has one.
+                      nullable: true
+                      properties:
+                        attempt:
+                          default: 0
+                          description: >-
+                            The number of the latest attempt, starting at 1. It is written before the
+                            attempt starts.
+                          format: int64
+                          type: integer
+                        deadline:
+                          description: When the attempt times out, or by when its Job must have stopped.
+                          type: string
+                        failures:
+                          default: 0
+                          description: The failed attempts since the start or the last `resume`.
+                          format: int64
+                          type: integer
+                        job:
+                          description: >-
+                            The Job of the latest attempt, in namespace `maint-hooks`. Empty for an HTTP
+                            call.
+                          type: string
+                        jobSeen:
+                          description: maint has observed that Job, and does not create it again.
+                          type: boolean
+                        message:
+                          description: Why the latest attempt failed.
+                          type: string
+                        notBefore:
+                          description: >-
+                            The earliest time of the next attempt, or at which a missing Job counts as
+                            stopped.
+                          type: string
+                        state:
+                          default: ""
+                          description: "`Waiting`, `Running`, `Stopping`, `Passed`, `Failed` or `Accepted`."
+                          type: string
+                      type: object
+                    started:
+                      default: false
+                      description: The run has reached this hook, so its post step must run.
+                      type: boolean
+                  type: object
+                type: array
               incidents:
                 description: API outages and failures of other nodes during the run.
                 items:
