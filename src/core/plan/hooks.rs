@@ -1,5 +1,5 @@
 //! Hooks: the pre steps run in order at the end of Cordoning, and the post steps in reverse order before a run ends
-//! (`runbooks/decisions/0035-hooks.md`).
+//! (`runbooks/decisions/0032-hooks.md`).
 //!
 //! Every way out of a run passes [`must_revert`]. A post step that has failed for good holds the run, also from
 //! BackingOut. The other post steps run first.

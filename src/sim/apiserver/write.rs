@@ -116,6 +116,9 @@ impl Store {
                 object::map(object, "status").insert("phase".to_owned(), json!("Pending"));
                 object::map(object, "spec").entry("terminationGracePeriodSeconds").or_insert_with(|| json!(30));
             }
+            ("batch", "jobs") => {
+                object::map(object, "status");
+            }
             ("", "namespaces") => {
                 object::map(object, "status").insert("phase".to_owned(), json!("Active"));
             }

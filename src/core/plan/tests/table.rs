@@ -199,6 +199,7 @@ pub(super) fn delete(sim: &mut Simulation) {
 pub(super) fn replace_node(sim: &mut Simulation) {
     if let Some(node) = sim.scene.find(TARGET) {
         node["metadata"]["uid"] = json!("uid-other");
+        node["metadata"]["labels"].as_object_mut().expect("labels").remove(names::LABEL_EXCLUDED.0);
         node["metadata"]["annotations"] = json!({});
         node["metadata"]["managedFields"] = json!([]);
         node["spec"] = json!({});

@@ -39,7 +39,8 @@ fn jobs_run_around_the_maintenance_and_never_on_the_target() {
 
 #[test]
 fn a_crash_neither_repeats_nor_skips_a_job() {
-    for scenario in &HOOKS[..2] {
+    // A sample takes the first scenario.
+    for scenario in &HOOKS[..sample::or_full(1, 2)] {
         let baseline = run_scenario_with(Transport::Typed, scenario, &Plan { seed: 1, ..Plan::default() });
         // A sample crashes at the writes of Jobs, and at the write before each.
         let writes: Vec<&str> = writes_of(&baseline, REPLICAS[0]).map(|step| step.resource.as_str()).collect();

@@ -80,7 +80,7 @@ impl Scene {
         if self.world.of(SourceId::HookJobs).iter().any(|job| job["metadata"]["name"] == attempt.id.as_str()) {
             return;
         }
-        let exit = json!([{"name": "hook", "state": {"terminated": {"exitCode": 3, "message": "a secret"}}}]);
+        let exit = json!([{"name": "hook", "restartCount": 0, "state": {"terminated": {"exitCode": 3, "message": "a secret"}}}]);
         let (condition, pod_status) = match self.start_attempt(attempt) {
             Behavior::Passes => ("Complete", json!({"phase": "Succeeded"})),
             Behavior::Fails | Behavior::FailsOnce => ("Failed", json!({"phase": "Failed", "containerStatuses": exit})),
