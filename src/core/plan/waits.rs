@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
+
 use super::run::Run;
 use super::{StepInput, pending, queue};
 use crate::api::record::Maintenance;
@@ -22,6 +24,8 @@ pub struct TurnWait {
     /// The runs in flight, and whether each is held.
     runs: Vec<(String, bool)>,
     queue: Option<String>,
+    /// When a soak or another wait that a gate has scheduled ends.
+    pub ends_at: Option<Timestamp>,
     /// The number of pending requests.
     pub requests: u32,
     /// A gate blocks the request, but its status still claims a place in the queue.
@@ -57,12 +61,15 @@ pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
     let queue = if exclusive.is_some() { None } else { Some(queue::wait_reason(&run)?.why) };
     let blocks_queue = exclusive.is_some() && run.status.blocked_since.is_none();
     let others = TURN_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
+    let findings: Vec<Finding> = exclusive.into_iter().chain(others).collect();
+    let ends = findings.iter().filter_map(|finding| finding.outlook.as_ref()?.wait_ends);
     let in_flight = input.facts.maintenances.good().filter(|one| one.in_flight());
     let requests = records.iter().filter(|item| matches!(item, Item::Good(one) if one.phase == Phase::Pending));
     Some(TurnWait {
-        reasons: exclusive.into_iter().chain(others).map(|finding| finding.reason).collect(),
+        reasons: findings.iter().map(|finding| finding.reason).collect(),
         runs: in_flight.map(|one| (one.metadata.name.clone(), one.phase == Phase::Held)).collect(),
         queue,
+        ends_at: ends.filter(|end| *end > input.now).min(),
         requests: u32::try_from(requests.count()).unwrap_or(u32::MAX),
         blocks_queue,
         timed_out: pending::has_timed_out(&run),

@@ -148,7 +148,8 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 if left.is_zero() || wait.timed_out {
                     return Check::Evaluate(None);
                 }
-                left.min(turn_poll(&wait, *interval))
+                let ends_in = wait.ends_at.map(|at| at.duration_since(self.clock.now()).unsigned_abs());
+                left.min(turn_poll(&wait, *interval)).min(ends_in.unwrap_or(Duration::MAX))
             }
         };
         self.waiting = Some(waiting);
