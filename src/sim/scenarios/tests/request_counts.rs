@@ -109,17 +109,20 @@ fn a_night_with_kured_stays_within_its_time_and_requests() {
     println!("figure night.sim.kured_wait.seconds {kured_wait} s");
     println!("figure night.sim.requests {} requests", counts.total());
     println!("figure night.sim.requests.not_found {} requests", counts.not_found);
-    assert!(kured_wait <= 30 && counts.total() <= 4_000 && counts.not_found <= 100);
+    // This cluster has Longhorn, whose lists are about a tenth of the requests.
+    assert!(kured_wait <= 30 && counts.total() <= 5_000 && counts.not_found <= 100);
 }
 
-/// Reboots this many of the workers, at most `limit` at a time. Returns the requests and the history.
-fn roll(runs: usize, limit: u32) -> SimulationResult<Counts> {
+/// Reboots `runs` of `size` workers, at most `limit` at a time. Returns the requests and the history.
+fn roll(size: usize, runs: usize, limit: u32) -> SimulationResult<Counts> {
     let plan = Plan { seed: 1, ..Plan::default() };
     let mut settings = defaults::settings(&scenario::SUCCESS);
     scenario::window(&mut settings, "01:00", "08:00");
     (settings.run, settings.limits.max_unavailable, settings.max_nodes_per_window) =
         (RunSettings::default(), limit, 100);
-    let workers: Vec<String> = (0..WORKERS).map(|index| format!("w{index:02}")).collect();
+    // As in a large cluster, each run probes only its own paths.
+    settings.matrix.full_matrix_limit = 9;
+    let workers: Vec<String> = (0..size).map(|index| format!("w{index:02}")).collect();
     let setup = Setup::new(&plan, settings, |inner, now| {
         cluster(inner, now);
         for (index, name) in workers.iter().enumerate() {
@@ -156,7 +159,7 @@ fn roll(runs: usize, limit: u32) -> SimulationResult<Counts> {
 
 #[test]
 fn parallel_runs_share_their_cluster_wide_reads() {
-    let (one, all) = (roll(1, 20), roll(WORKERS, 20));
+    let (one, all) = (roll(WORKERS, 1, 20), roll(WORKERS, WORKERS, 20));
     assert!(entered(&all.history, "Cordoning").last() < entered(&all.history, "Verifying").first(), "not parallel");
     println!("{:#?}\n{:#?}", one.end, all.end);
     let [alone, together] = [&one, &all].map(|result| u32::try_from(result.end.cluster_wide()).expect("few"));
@@ -169,12 +172,12 @@ fn parallel_runs_share_their_cluster_wide_reads() {
 
 #[test]
 fn waiting_requests_start_as_runs_end_and_are_not_polled() {
-    let result = roll(WORKERS, 5);
+    let result = roll(6, 6, 2);
     let (started, ended) = (entered(&result.history, "Cordoning"), entered(&result.history, "Succeeded"));
-    for (end, start) in std::iter::zip(&ended, &started[5..]) {
+    for (end, start) in std::iter::zip(&ended, &started[2..]) {
         assert!((0..=1).contains(&start.duration_since(*end).as_secs()), "{ended:?}\n{started:?}");
     }
     // Only a request's full evaluation and a hand-over list the Jobs.
     println!("{:#?}", result.end);
-    assert!(result.end.by_name["jobs"] <= 5 * WORKERS);
+    assert!(result.end.by_name["jobs"] <= 5 * 6);
 }

@@ -132,7 +132,16 @@ fn evicts_nothing_if_uncordoned_while_the_plan_is_written() {
         person.set_cordon(TARGET, false).await;
     }
     let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
-    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    // The response to the write of the plan arrives after the uncordon.
+    let undelayed = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    let has_plan =
+        |step: &crate::trace::Step| step.body.as_ref().is_some_and(|body| body["status"]["drain"].is_object());
+    let delay = |client: &'static str| {
+        let (k, _) = (1..).zip(writes_of(&undelayed, client)).find(|(_, step)| has_plan(step))?;
+        Some((client, k, Fault::Delay(Duration::from_secs(1))))
+    };
+    let script = REPLICAS.into_iter().filter_map(delay).collect();
+    let result = run_scenario(&scenario, &Plan { seed: 1, script, ..Plan::default() });
     assert!(result.details().contains("pods to evict"), "the drain was decided: {}", result.details());
     assert_eq!((result.end.outcome.as_str(), result.end.evicted.len()), ("CordonRemoved", 0), "{}", result.details());
 }
