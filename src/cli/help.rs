@@ -43,6 +43,9 @@ const EXAMPLES: &[&str] = &[
     "maint reboot worker2  drain, reboot and verify a node",
     "maint reboot worker2 --dry-run  show what that would do",
     "maint reboot worker2 --yes --detach  request the reboot and return at once",
+    "maint reboot worker2 --tonight  queue it for the next window",
+    "maint reboot -l role=db --dry-run  show the order and the verdict of each node",
+    "maint reboot --all  reboot every node, one after another",
     "maint run worker2 --scope service-restart -- ssh worker2 sudo systemctl restart k3s  restart k3s safely",
     "maint approve worker2  allow the reboot that a node has requested",
     "maint approve --all  allow all that wait",
@@ -125,12 +128,9 @@ fn with_examples(command: Command) -> Command {
     let own = command.get_after_help().map(ToString::to_string);
     let listed = EXAMPLES.iter().filter(|example| example.split(' ').nth(1) == Some(command.get_name()));
     let listed: Vec<&str> = listed.copied().collect();
-    let text = match own {
-        Some(own) => own,
-        None if listed.is_empty() => return command.mut_subcommands(with_own_text),
-        None => format!("Examples:\n  {}", listed.join("\n  ")),
-    };
-    with_text(command, &text)
+    let examples = (!listed.is_empty()).then(|| format!("Examples:\n  {}", listed.join("\n  ")));
+    let parts: Vec<String> = examples.into_iter().chain(own).collect();
+    if parts.is_empty() { command.mut_subcommands(with_own_text) } else { with_text(command, &parts.join("\n\n")) }
 }
 
 fn with_own_text(command: Command) -> Command {

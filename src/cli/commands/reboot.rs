@@ -19,12 +19,6 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Shown below `maint reboot --help`.
 const HELP: &str = "\
-Examples:
-  maint reboot worker2                    reboot it now and watch the run
-  maint reboot worker2 --tonight          queue it for the next window and return
-  maint reboot -l role=db --dry-run       show the order and the verdict of each node
-  maint reboot --all                      reboot every node, one after another
-
 Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. The first run that
 does not succeed stops the rest and sets the exit code. After Ctrl-C the current run continues, and no other starts.";
 
