@@ -125,7 +125,10 @@ pub fn report_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
             let covered = |one: &&Occurrence| (first.at..=step.at).contains(&one.ends);
             let errors = match rules.occurrences.iter().filter(covered).find(|one| format!("window-{}", one.id) == name)
             {
-                Some(window) => Claims { report, truth: &truth, window, expected: rules.expected }.errors(),
+                Some(window) => {
+                    let covers = |node: &str| rules.occurrences_of(&history.initial, node).any(|one| one == window);
+                    Claims { report, truth: &truth, window, covers: &covers, expected: rules.expected }.errors()
+                }
                 None => vec!["no such window ended while maint was installed".to_owned()],
             };
             let violation =
@@ -150,6 +153,8 @@ struct Claims<'a> {
     report: &'a Value,
     truth: &'a Truth<'a>,
     window: &'a Occurrence,
+    /// Whether the window is one of a node's.
+    covers: &'a dyn Fn(&str) -> bool,
     /// `expected_duration_seconds`
     expected: SignedDuration,
 }
@@ -184,9 +189,10 @@ impl Claims<'_> {
             let started = run.first_time(in_flight).is_some_and(|at| (from..ends).contains(&at));
             let existed = run.versions.first()?.0 < ends;
             let is_unattended = object::text(record, "/spec/trigger") == "unattended";
+            let may_start = is_unattended && (self.covers)(views::node_of(record));
             let pointer = match () {
                 () if started || (existed && always("Held")) => "/status/runs",
-                () if existed && is_unattended && always("Pending") => "/status/skipped",
+                () if existed && may_start && always("Pending") => "/status/skipped",
                 () => return None,
             };
             let name = object::name(record);

@@ -131,10 +131,18 @@ impl Year {
         }
     }
 
-    /// Adds the runs of a history to the diary, and counts what they show that the year has covered.
+    /// Adds the runs and skipped requests of a history to the diary, and counts what they show that the year has covered.
     pub(super) fn record_runs(&mut self, history: &History) {
         let mut active = 0_u64;
         for step in &history.steps {
+            let reports = changes(step, "maint.dev", "maintenancereports");
+            for report in reports.filter(|change| change.before.as_ref().is_none_or(|old| old["status"].is_null())) {
+                let skipped = report.after.as_ref().and_then(|report| report["status"]["skipped"].as_array());
+                for entry in skipped.into_iter().flatten() {
+                    let [node, reason, why] = ["/node", "/reason", "/message"].map(|field| object::text(entry, field));
+                    self.result.note(step.at, &format!("{node} skipped ({reason}): {why}"));
+                }
+            }
             for change in changes(step, "maint.dev", "maintenances") {
                 let [Some(before), Some(run)] = [&change.before, &change.after] else { continue };
                 let text = |pointer| object::text(run, pointer);
@@ -145,7 +153,7 @@ impl Year {
                 } else if in_flight(before) && !in_flight(run) {
                     active = active.saturating_sub(1);
                     let end = format!("{} {}", phase(run), text("/status/outcome"));
-                    self.result.note(step.at, &format!("{} {end}", node_of(run)));
+                    self.result.note(step.at, &format!("{} {end}: {}", node_of(run), text("/status/message")));
                     self.result.ends.push(end);
                 }
             }

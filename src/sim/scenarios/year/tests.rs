@@ -8,8 +8,8 @@ use crate::batch::SimulationCase;
 use crate::faults::Family;
 use crate::sample;
 
-/// A kernel update, a blackout, the shortest night and the week after it.
-const SAMPLE: Period = Period { days: date(YEAR, 3, 19)..=date(YEAR, 4, 4), has_whole_days: false };
+/// A quiet window, a kernel update, a blackout and the shortest night.
+const SAMPLE: Period = Period { days: date(YEAR, 3, 13)..=date(YEAR, 3, 28), has_whole_days: false };
 /// What the sample must cover.
 const IN_SAMPLE: &[&str] = &["runs on the day of a clock change", "visits with requests in a blackout"];
 /// What else the year must cover.
