@@ -22,7 +22,7 @@ pub(crate) type QueueKey<'a> = (Rank, bool, Option<jiff::Timestamp>, &'a str);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Wait {
     pub why: String,
-    /// It waits for another stage or for a slot, which can take hours.
+    /// It waits for another stage, a slot or the leader's node, and counts as blocked meanwhile.
     pub is_long: bool,
 }
 
@@ -68,7 +68,10 @@ pub(super) fn wait_reason(run: &Run<'_>) -> Option<Wait> {
     if run.input.settings.is_parallel() {
         return parallel::wait(run, own, |one| key_of(one) < key_of(own));
     }
-    first.filter(|first| key_of(*first) < key_of(own)).map(Wait::behind)
+    let first = first.filter(|first| key_of(*first) < key_of(own))?;
+    // The leader must hand over first, perhaps to the replica on this node. That one takes the Lease only while the
+    // request of its node counts as blocked.
+    Some(Wait { is_long: leader == Some(first.node_name.as_str()), ..Wait::behind(first) })
 }
 
 fn key_of<'a>(one: &'a Maintenance, leader: Option<&str>, repeats: &Repeats<'_>) -> QueueKey<'a> {

@@ -128,5 +128,8 @@ fn a_node_that_keeps_failing_goes_after_a_newer_request() {
     let configure = |settings: &mut Settings| three_windows(settings, Mode::Auto);
     let scenario =
         Scenario { prepare: add_blocked_database, configure, script: |sim| Box::pin(script(sim)), ..SUCCESS };
-    assert_eq!(headlines(&scenario, "/repeat"), ["n1 keeps requesting a reboot"]);
+    // A failed drain leaves maint's pod on n1, and the leader on n3 can hand over only to that one.
+    for replica_nodes in [None, Some(["n3", TARGET])] {
+        assert_eq!(headlines(&Scenario { replica_nodes, ..scenario }, "/repeat"), ["n1 keeps requesting a reboot"]);
+    }
 }
