@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::{Input, Preview};
-use crate::api::{Finding, GateId, Reason, Trigger, Verdict};
+use crate::api::{Action, Finding, GateId, Reason, Trigger, Verdict};
 use crate::config::{Mode, Zone};
 
 pub use durations::{Basis, Estimate};
@@ -23,6 +23,7 @@ pub struct Entry {
     node: String,
     scope: String,
     manual: bool,
+    uses_kured: bool,
     by_itself: bool,
     /// The earliest start that the windows allow.
     earliest: Option<Timestamp>,
@@ -52,6 +53,7 @@ impl Entry {
             node: preview.node.clone(),
             scope: preview.scope.name.clone(),
             manual: preview.trigger == Trigger::Manual,
+            uses_kured: preview.acts.action == Some(Action::Kured),
             by_itself: preview.begins.by_itself,
             earliest: preview.begins.at,
             block: own_block.clone().or_else(|| blocking().next().map(describe)),

@@ -9,6 +9,7 @@ use super::{Input, records};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
+use crate::fleet::{Fleet, Order};
 use crate::plan::{QueueKey, queue_key};
 use crate::repeats::Repeats;
 use crate::requests::triggers_of;
@@ -80,6 +81,9 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
     }
     let repeats = Repeats::of(input.facts, input.now);
     nodes.sort_by(|a, b| sort_key(input, &repeats, a).cmp(&sort_key(input, &repeats, b)));
+    let fleet = Fleet::of(input.facts, input.settings);
+    let order = Order::of(&fleet, input.now);
+    nodes.sort_by_cached_key(|one| (!one.manual).then(|| order.stage(&one.node)));
     Candidates { nodes, requested, unknown, in_flight }
 }
 

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::Input;
-use crate::api::{Finding, GateId, Trigger};
+use crate::api::{Finding, GateId, Reason, Trigger};
 use crate::config::{Mode, Pool, Settings};
 use crate::windows::{WindowState, local_and_utc};
 
@@ -73,7 +73,8 @@ pub(super) fn start_time(
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.
 fn is_window_blocked(findings: &[Finding]) -> bool {
-    findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks())
+    let is_brief = |finding: &Finding| matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking);
+    findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks() && !is_brief(finding))
 }
 
 fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {

@@ -430,3 +430,20 @@ fn all_nodes_get_the_previews_that_they_would_get_alone() {
         }
     }
 }
+
+#[test]
+fn with_pools_a_worker_precedes_the_older_request_of_a_server() {
+    let case = world(|world| {
+        let mut worker = crate::gates::testing::node("w1");
+        worker["metadata"]["labels"] = json!({});
+        worker["status"]["conditions"].as_array_mut().expect("a list").pop();
+        world.of(SourceId::Nodes).push(worker);
+        let requests = [("worker1", "00:10:00"), ("w1", "00:20:00")];
+        world.of(SourceId::Maintenances).extend(requests.map(|(node, at)| record(node, "unattended", "Pending", at)));
+    })
+    .case();
+    for (pools, first) in [("", "worker1"), ("pools = [{ name = 'all' }]", "w1")] {
+        let settings = settings(&format!("{NIGHT}{pools}"));
+        assert_eq!(candidates(&input(&case, &settings), &[]).nodes[0].node, first, "{pools}");
+    }
+}

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::facts::Maintenance;
-use crate::fleet::{self, Fleet};
+use crate::fleet::{self, Fleet, Place};
 use crate::gates::GateInput;
 
 /// The active runs of workers, which may include the target's. Empty if runs never overlap.
@@ -14,8 +14,9 @@ fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a Maintenance> {
     if !input.settings.is_parallel() || !input.facts.maintenances.good().any(fleet::is_active) {
         return Vec::new();
     }
-    let fleet = Fleet::of(input.facts, input.settings);
-    fleet.active().filter(|run| !fleet.place(&run.node_name).is_server).collect()
+    let is_worker =
+        |name: &str| input.facts.nodes.named(name).is_some_and(|node| !Place::of(input.settings, node).is_server);
+    input.facts.maintenances.good().filter(|run| fleet::is_active(run) && is_worker(&run.node_name)).collect()
 }
 
 /// The workers with an active run, which may include the target.

@@ -33,7 +33,16 @@ fn run(node: &str, phase: &str, start: &str, end: &str) -> Value {
 
 fn entry(node: &str) -> Entry {
     let (node, scope) = (node.to_owned(), "reboot".to_owned());
-    Entry { node, scope, manual: false, by_itself: true, earliest: Some(now()), block: None, own_block: None }
+    Entry {
+        node,
+        scope,
+        manual: false,
+        uses_kured: false,
+        by_itself: true,
+        earliest: Some(now()),
+        block: None,
+        own_block: None,
+    }
 }
 
 fn forecast(world: &mut World, config: &str, entries: &[Entry]) -> Night {
@@ -62,7 +71,7 @@ fn summary(night: &Night) -> String {
 fn nodes_start_as_the_rules_allow() {
     let pool = |more: &str| format!("[[pools]]\nname = 'all'\nmax_unavailable = 2\n{more}");
     let all = ["worker1", "b1", "b2", "b3", "a1", "a2", "a3"];
-    let rows: [(&str, String, &[&str], fn(&mut World), &str); 9] = [
+    let rows: [(&str, String, &[&str], fn(&mut World), &str); 10] = [
         ("one node per window", String::new(), &["a2", "a1"], |_| {}, "a2 01:00 -a1 window-full"),
         ("in sequence", "max_nodes_per_window = 3".into(), &["worker1", "a1"], |_| {}, "worker1 01:00 | a1 01:10"),
         (
@@ -106,6 +115,16 @@ fn nodes_start_as_the_rules_allow() {
             &["a1", "a2", "b2", "b3"],
             |world| world.of(Maintenances).push(run("b1", "Returning", "30T00:55", "30T00:58")),
             "b2 01:05 b3 01:05 | a1 01:15 -a2 window-full",
+        ),
+        (
+            "the canary is down after its run",
+            pool(""),
+            &WORKERS[1..2],
+            |world| {
+                world.of(Maintenances).push(run("a1", "Succeeded", "30T00:30", "30T00:40"));
+                world.named(Nodes, "a1")["status"]["conditions"][0]["status"] = json!("False");
+            },
+            "-a2 blocked",
         ),
         (
             "the canary has succeeded",
@@ -163,7 +182,7 @@ fn durations_come_from_the_closest_history() {
         night.runs.iter().map(|run| (run.duration.seconds, run.duration.basis, run.duration.runs)).collect();
     assert_eq!(
         found,
-        [(240, Basis::Node, 3), (300, Basis::Pool, 4), (240, Basis::Cluster, 5), (600, Basis::Configured, 0)]
+        [(300, Basis::Pool, 4), (240, Basis::Node, 3), (240, Basis::Cluster, 5), (600, Basis::Configured, 0)]
     );
     assert_eq!(night.ends_at, "2026-11-30T01:23:00Z".parse().ok());
 }

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 
 use super::durations::Durations;
 use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
-use crate::api::{Phase, after};
+use crate::api::{Action, after};
 use crate::config::Pool;
 use crate::facts::Node;
-use crate::fleet::{Fleet, Members, Order, Place, Quorums, Stage, is_active, kured_concurrency};
+use crate::fleet::{CanaryNode, Fleet, Members, Order, Place, Quorums, Stage, is_active, kured_concurrency};
 use crate::gates::nodes;
 use crate::gates::reading::departure;
 use crate::preview::Input;
@@ -21,6 +21,7 @@ struct Slot<'a> {
     node: &'a str,
     place: Place<'a>,
     members: Members,
+    uses_kured: bool,
     /// When its run ends. It is in the past without a run.
     ends: Timestamp,
     /// When the slot is free again.
@@ -32,7 +33,7 @@ struct Round<'a> {
     window: NightWindow,
     /// The nodes that have started in the occurrence.
     started: BTreeSet<&'a str>,
-    /// When its first run has succeeded and soaked.
+    /// When its canary has succeeded and soaked. `None` if the next node to start is the canary.
     canary_ends: Option<Timestamp>,
 }
 
@@ -58,7 +59,8 @@ struct Timeline<'a> {
     fleet: Fleet<'a>,
     durations: Durations<'a>,
     quorums: Quorums<'a>,
-    concurrency: usize,
+    /// kured's `--concurrency`, if kured is installed.
+    concurrency: Option<usize>,
     now: Timestamp,
     slots: Vec<Slot<'a>>,
     rounds: BTreeMap<Option<&'a str>, Round<'a>>,
@@ -112,7 +114,7 @@ impl<'a> Timeline<'a> {
             durations: Durations::of(&input, &fleet),
             fleet,
             quorums: if settings.is_parallel() { Quorums::of(facts, settings) } else { Quorums::default() },
-            concurrency: kured_concurrency(facts).unwrap_or(usize::MAX),
+            concurrency: kured_concurrency(facts),
             now: at.unwrap_or(now),
             slots: Vec::new(),
             rounds: BTreeMap::new(),
@@ -127,7 +129,7 @@ impl<'a> Timeline<'a> {
         let Input { facts, settings, now, .. } = self.input;
         let idle = |node: &'a str, frees| {
             let place = self.fleet.place(node);
-            (node, Slot { node, place, members: Members::new(), ends: Timestamp::MIN, frees })
+            (node, Slot { node, place, members: Members::new(), uses_kured: false, ends: Timestamp::MIN, frees })
         };
         let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
         let soaking = settings.pools.iter().flat_map(|pool| self.fleet.soaking(pool, now));
@@ -143,7 +145,17 @@ impl<'a> Timeline<'a> {
             let (node, place) = (run.node_name.as_str(), self.fleet.place(&run.node_name));
             let seconds = self.durations.estimate(&self.fleet, node, &run.scope).seconds;
             let ends = after(run.started_at.unwrap_or(now), seconds).max(now);
-            slots.insert(node, Slot { node, place, members: run.members.clone(), ends, frees: soak_end(&place, ends) });
+            slots.insert(
+                node,
+                Slot {
+                    node,
+                    place,
+                    members: run.members.clone(),
+                    uses_kured: run.action == Action::Kured,
+                    ends,
+                    frees: soak_end(&place, ends),
+                },
+            );
         }
         slots.into_values().collect()
     }
@@ -165,14 +177,15 @@ impl<'a> Timeline<'a> {
                 latest_start: open.latest_start.min(after(open.opening.ends_at, -1)),
                 time_zone: open.opening.zone.clone(),
             };
-            let earlier = || self.fleet.runs_of(pool).filter(|run| run.occurrence.as_ref() == Some(&window.opening));
-            let canary_ends = earlier().filter_map(|run| match run.ended() {
-                Some(ended) => {
-                    (run.phase == Phase::Succeeded).then(|| soak_end(&self.fleet.place(&run.node_name), ended))
+            let canary_ends = match pool.map(|pool| self.fleet.canary(pool, &window.opening, self.now)) {
+                None | Some(CanaryNode::Passed) => Some(Timestamp::MIN),
+                Some(CanaryNode::Next) => None,
+                Some(CanaryNode::Soaking(_, until)) => Some(until),
+                Some(CanaryNode::Running(node) | CanaryNode::Down(node)) => {
+                    Some(self.slots.iter().find(|slot| slot.node == node).map_or(Timestamp::MAX, |slot| slot.frees))
                 }
-                None => self.slots.iter().find(|slot| slot.node == run.node_name).map(|slot| slot.frees),
-            });
-            let (canary_ends, started) = (canary_ends.min(), earlier().map(|run| run.node_name.as_str()).collect());
+            };
+            let started = self.fleet.started(pool, &window.opening);
             self.rounds.insert(name, Round { window, started, canary_ends });
         }
     }
@@ -193,6 +206,10 @@ impl<'a> Timeline<'a> {
         let place = self.fleet.place(&entry.node);
         if self.is_limit_reached(&place, &entry.node, |slot| slot.frees == Timestamp::MAX) {
             return (Obstacle::Blocked, "too many other nodes are unavailable".to_owned());
+        }
+        let round = self.rounds.get(&place.pool_name());
+        if round.is_some_and(|round| round.canary_ends == Some(Timestamp::MAX)) {
+            return (Obstacle::Blocked, "the canary of its pool has not recovered".to_owned());
         }
         match self.fleet.nodes_per_window(place.pool).filter(|_| self.is_window_full(&place)) {
             Some(limit) => {
@@ -276,18 +293,18 @@ impl<'a> Timeline<'a> {
         let Some((own, ..)) = lanes.get(one.lane) else { return false };
         if own.is_unattended {
             let canary_ends = self.rounds.get(&own.pool).and_then(|round| round.canary_ends);
-            let has_canary = one.place.pool.is_some_and(|pool| pool.canary);
             let is_ahead = |(lane, place, left): &(Lane<'a>, Place<'a>, usize)| {
                 lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(place)
             };
             if !self.is_window_open(&one.place)
-                || (has_canary && canary_ends.is_some_and(|ends| self.now < ends))
+                || canary_ends.is_some_and(|ends| self.now < ends)
                 || lanes.iter().any(is_ahead)
             {
                 return false;
             }
         }
-        self.running().count() < self.concurrency && !self.is_limit_reached(&one.place, &one.entry.node, |_| true)
+        self.concurrency.is_none_or(|limit| self.running().count() < limit)
+            && !self.is_limit_reached(&one.place, &one.entry.node, |_| true)
     }
 
     /// Checks whether the node may be down together with the nodes that are in a run.
@@ -298,6 +315,8 @@ impl<'a> Timeline<'a> {
         let excludes = |slot: &&Slot<'a>| {
             is_alone
                 || slot.node == node
+                // Another action holds kured's lock for the entire run.
+                || (self.concurrency.is_some() && slot.uses_kured != one.entry.uses_kured)
                 || one.place.separation(&slot.place).is_some()
                 || self.quorums.shared_volume(node, slot.node).is_some()
         };
@@ -318,7 +337,7 @@ impl<'a> Timeline<'a> {
         let (mut opening, mut canary) = (None, false);
         if let Some(round) = self.rounds.get_mut(&place.pool_name()).filter(|_| !entry.manual) {
             opening = Some(round.window.opening.clone());
-            canary = round.canary_ends.is_none() && place.pool.is_some_and(|pool| pool.canary);
+            canary = round.canary_ends.is_none();
             round.canary_ends.get_or_insert(frees);
             round.started.insert(node);
         }
@@ -337,6 +356,13 @@ impl<'a> Timeline<'a> {
             duration,
         });
         self.slots.retain(|slot| slot.node != node);
-        self.slots.push(Slot { node, place, members: self.quorums.members(node).clone(), ends, frees });
+        self.slots.push(Slot {
+            node,
+            place,
+            members: self.quorums.members(node).clone(),
+            uses_kured: entry.uses_kured,
+            ends,
+            frees,
+        });
     }
 }

@@ -114,10 +114,14 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
         w.of(StatefulSets).push(json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"}, "spec": {"replicas": 3}, "status": {"readyReplicas": 2}}));
     }),
-    ("a strict-local volume", |w| {
+    ("two members with a strict-local volume", |w| {
+        w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
         w1(w, TargetPods)["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
         w.named(LonghornVolumes, "v")["spec"]["dataLocality"] = json!("strict-local");
         w.named(LonghornVolumes, "v")["status"]["kubernetesStatus"] = json!({"namespace": "shop", "pvcName": "data"});
+        let mut second = w1(w, TargetPods).clone();
+        second["metadata"]["name"] = json!("second");
+        w.of(TargetPods).push(second);
     }),
     ("a database", |w| {
         w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
