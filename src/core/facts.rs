@@ -39,7 +39,6 @@ mod replica_set;
 mod request;
 mod resources;
 mod service;
-mod shared;
 mod source;
 mod stateful_set;
 mod trace;
@@ -74,7 +73,6 @@ pub use replica_set::ReplicaSet;
 pub use request::Request;
 pub use resources::{PodRequirements, Resources};
 pub use service::Service;
-pub use shared::{Shared, SharedString};
 pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use trace::fields_read;
@@ -83,6 +81,7 @@ pub use webhooks::{FailClosedWebhook, Webhooks};
 
 use crate::api::source_table;
 use crate::matrix::{ApiServer, Matrix};
+pub use crate::shared::{Shared, SharedString};
 
 macro_rules! declare_facts {
     ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $spec:ident, $live:ident, $dump:ident;)*) => {

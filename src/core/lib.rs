@@ -43,6 +43,7 @@ pub mod retention;
 #[cfg(test)]
 mod sample;
 pub mod selector;
+mod shared;
 pub mod snapshot;
 pub mod state;
 pub mod text;

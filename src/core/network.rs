@@ -30,8 +30,9 @@ pub const PLUGINS: &[Plugin] = &[
 
 /// The plugin that a DaemonSet runs. Matches the selector, or the DaemonSet's own labels if it selects by expressions.
 pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
-    let labels = if daemon_set.selector.is_empty() { &daemon_set.metadata.labels } else { &daemon_set.selector };
-    let has = |plugin: &&Plugin| labels.get(plugin.label.0).is_some_and(|value| value == plugin.label.1);
+    let (selector, labels) = (&daemon_set.selector, &daemon_set.metadata.labels);
+    let label = |key: &str| if selector.is_empty() { labels.get(key) } else { selector.get(key) };
+    let has = |plugin: &&Plugin| label(plugin.label.0).is_some_and(|value| value == plugin.label.1);
     PLUGINS.iter().find(has).copied()
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::notify::source;
 use super::{HttpAuth, PodSelection, SecretSource, Settings};
 use crate::api::record::HookStage;
+use crate::selector::Labels;
 
 /// One `[[hooks]]` entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,7 +143,7 @@ impl Hook {
     }
 
     /// Whether the hook applies to a run with this scope on a node with these labels.
-    pub fn applies(&self, scope: &str, labels: &BTreeMap<String, String>) -> bool {
+    pub fn applies(&self, scope: &str, labels: &Labels) -> bool {
         (self.scopes.is_empty() || self.scopes.iter().any(|one| one == scope))
             && self.selector.selector().matches(labels)
     }

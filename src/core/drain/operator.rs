@@ -112,7 +112,7 @@ pub(super) fn database_cluster(pod: &Pod) -> Option<String> {
 
 /// Whether the pod is a CloudNativePG primary. Versions before 1.19 use the label `role`.
 pub(super) fn is_primary(pod: &Pod) -> bool {
-    let role = ["cnpg.io/instanceRole", "role"].iter().find_map(|key| pod.metadata.labels.get(*key));
+    let role = ["cnpg.io/instanceRole", "role"].iter().find_map(|key| pod.metadata.labels.get(key));
     database_cluster(pod).is_some() && role.is_some_and(|role| role == "primary")
 }
 

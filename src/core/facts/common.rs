@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::{Fields, Malformed, Shared, SharedString};
+use super::{Fields, Malformed, SharedString};
 use crate::api::names::ANNOTATION_EXEMPT;
-use crate::selector::LabelSelector;
+use crate::selector::{LabelSelector, Labels};
 
 /// The part of `metadata` that gates read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -18,7 +18,7 @@ pub struct Metadata {
     /// `metadata.uid`; empty where a dump lacks it.
     pub uid: String,
     /// `metadata.labels`.
-    pub labels: Shared<BTreeMap<String, String>>,
+    pub labels: Labels,
     /// The annotations that maint reads, see [`Metadata::RETAINED_ANNOTATIONS`].
     pub annotations: BTreeMap<String, String>,
     /// `metadata.deletionTimestamp`: when the grace period ends.
@@ -71,10 +71,10 @@ pub struct MinimalMetadata {
     pub name: String,
     /// `metadata.namespace`.
     pub namespace: SharedString,
-    /// `metadata.deletionTimestamp`.
-    pub deletion_timestamp: Option<Timestamp>,
+    /// `metadata.deletionTimestamp`, boxed because few objects have one.
+    pub deletion_timestamp: Option<Box<Timestamp>>,
     /// Annotation `maint.dev/exempt`.
-    pub exemption: Option<Box<str>>,
+    pub exemption: Option<SharedString>,
 }
 
 impl MinimalMetadata {
@@ -82,7 +82,7 @@ impl MinimalMetadata {
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let Metadata { name, namespace, deletion_timestamp, annotations, .. } = Metadata::of(root)?;
         let exemption = annotations.get(ANNOTATION_EXEMPT).map(|reason| reason.as_str().into());
-        Ok(Self { name, namespace: namespace.into(), deletion_timestamp, exemption })
+        Ok(Self { name, namespace: namespace.into(), deletion_timestamp: deletion_timestamp.map(Box::new), exemption })
     }
 
     /// `namespace/name`, or the name alone.
@@ -132,7 +132,10 @@ impl OwnerReference {
     /// Reads `ownerReferences` of `metadata`.
     /// Fails if an entry lacks kind or name, or a field has the wrong type.
     pub fn list(metadata: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
-        metadata.objects("ownerReferences")?.iter().map(Self::one).collect()
+        let mut owners: Vec<Self> =
+            metadata.objects("ownerReferences")?.iter().map(Self::one).collect::<Result<_, _>>()?;
+        owners.shrink_to_fit();
+        Ok(owners)
     }
 
     fn one(entry: &Fields<'_>) -> Result<Self, Malformed> {
@@ -234,6 +237,6 @@ impl LabelSelector {
             }
             expressions.push((expression.str("key")?.to_owned(), operator.to_owned(), expression.strings("values")?));
         }
-        Ok(Self { match_labels: selector.string_map("matchLabels")?, expressions })
+        Ok(Self { match_labels: selector.string_map("matchLabels")?.into(), expressions })
     }
 }

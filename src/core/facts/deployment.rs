@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
+use crate::selector::Labels;
 
 /// A Deployment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,7 +15,7 @@ pub struct Deployment {
     /// `spec.replicas`; absent means 1 (apps/v1).
     pub replicas: i64,
     /// `spec.template.metadata.labels`
-    pub pod_labels: BTreeMap<String, String>,
+    pub pod_labels: Labels,
     /// Images of its containers.
     pub images: Vec<String>,
     /// `status.observedGeneration`
@@ -47,7 +48,7 @@ impl Source for Deployment {
         Ok(Self {
             metadata: Metadata::of(root)?,
             replicas: spec.optional_i64("replicas")?.unwrap_or(1),
-            pod_labels: labels.map_or_else(|| Ok(BTreeMap::new()), |metadata| metadata.string_map("labels"))?,
+            pod_labels: labels.map_or_else(|| Ok(BTreeMap::new()), |metadata| metadata.string_map("labels"))?.into(),
             images: containers
                 .iter()
                 .map(|container| Ok(container.optional_str("image")?.unwrap_or_default().to_owned()))

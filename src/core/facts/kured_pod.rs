@@ -19,8 +19,8 @@ pub struct KuredPod {
     pub containers: Shared<Vec<Container>>,
     /// `status.phase`
     pub phase: String,
-    /// `status.conditions`
-    pub conditions: Vec<Condition>,
+    /// Whether the Ready condition is True.
+    pub has_ready_condition: bool,
     /// `status.podIP`; none while it has none.
     pub ip: Option<String>,
     /// Restart counts of `status.containerStatuses` by container name.
@@ -69,9 +69,7 @@ impl Resolver {
 impl KuredPod {
     /// Whether the pod is Running, Ready and not terminating.
     pub fn is_ready(&self) -> bool {
-        self.phase == "Running"
-            && self.metadata.deletion_timestamp.is_none()
-            && self.conditions.iter().any(|one| one.kind == "Ready" && one.status == TriState::True)
+        self.phase == "Running" && self.metadata.deletion_timestamp.is_none() && self.has_ready_condition
     }
 
     /// Whether the phase is Succeeded or Failed.
@@ -100,6 +98,7 @@ impl Source for KuredPod {
         for container in status.objects("containerStatuses")? {
             restarts.push((container.str("name")?.to_owned(), container.i64("restartCount")?));
         }
+        restarts.shrink_to_fit();
         let mut daemon_set = None;
         for owner in root.object("metadata")?.objects("ownerReferences")? {
             if owner.optional_bool("controller")?.unwrap_or(false) && owner.str("kind")? == "DaemonSet" {
@@ -112,7 +111,9 @@ impl Source for KuredPod {
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
             containers: Container::list(&spec)?.into(),
             phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
-            conditions: Condition::list(&status)?,
+            has_ready_condition: Condition::list(&status)?
+                .iter()
+                .any(|one| one.kind == "Ready" && one.status == TriState::True),
             ip: status.optional_str("podIP")?.map(str::to_owned),
             restarts,
             daemon_set,

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, MinimalMetadata, SharedString, SmallMap};
+use super::{Condition, Fields, Malformed, MinimalMetadata, SharedString, SmallMap, TriState};
 use crate::api::SourceId;
 
 pub use system::{Attachment, Disk, DiskSpace, InstanceManager, Node, Ticket};
@@ -93,7 +93,7 @@ pub struct Volume {
     pub persistent_volume: SharedString,
     /// `metadata.creationTimestamp`
     pub created: Option<Timestamp>,
-    /// The Scheduled and Restore conditions. The case of their types differs between releases.
+    /// Scheduled unless it is True, and Restore unless it is False. The case of their types differs between releases.
     pub conditions: Vec<Condition>,
 }
 
@@ -145,7 +145,7 @@ impl Source for Volume {
             persistent_volume: kubernetes
                 .map_or_else(|| Ok(SharedString::default()), |status| status.shared_str("pvName"))?,
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
-            conditions: conditions(&status, &["Scheduled", "Restore"])?,
+            conditions: unusual_conditions(&status)?,
         })
     }
 }
@@ -199,6 +199,15 @@ fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Mal
     Ok(all)
 }
 
+fn unusual_conditions(status: &Fields<'_>) -> Result<Vec<Condition>, Malformed> {
+    let usual =
+        |one: &Condition| if one.kind.eq_ignore_ascii_case("Restore") { TriState::False } else { TriState::True };
+    let mut found = conditions(status, &["Scheduled", "Restore"])?;
+    found.retain(|one| one.status != usual(one));
+    found.shrink_to_fit();
+    Ok(found)
+}
+
 /// Reads a byte count, which Longhorn stores as a string (`json:",string"`).
 fn bytes(from: &Fields<'_>, key: &str) -> Result<Option<i64>, Malformed> {
     let Some(text) = from.optional_str(key)? else { return Ok(None) };
@@ -247,10 +256,10 @@ pub struct Replica {
     pub volume: SharedString,
     /// `spec.nodeID`; empty while unscheduled.
     pub node: SharedString,
-    /// `spec.healthyAt`: set when it was first read-write, cleared before a rebuild.
-    pub healthy_at: Option<Timestamp>,
+    /// Whether `spec.healthyAt` is set. It is set when the replica was first read-write, and cleared before a rebuild.
+    pub was_healthy: bool,
     /// `spec.failedAt`: set on failure, cleared before a rebuild.
-    pub failed_at: Option<Timestamp>,
+    pub failed_at: Option<Box<Timestamp>>,
     /// Whether `spec.lastHealthyAt` or `spec.lastFailedAt` (1.7) is set. They are never cleared, so they show past use
     /// and not health.
     pub was_used: bool,
@@ -269,7 +278,7 @@ impl Replica {
     /// Whether the replica was fully built and has not failed since.
     #[must_use]
     pub const fn has_data(&self) -> bool {
-        self.healthy_at.is_some() && self.failed_at.is_none()
+        self.was_healthy && self.failed_at.is_none()
     }
 }
 
@@ -283,8 +292,8 @@ impl Source for Replica {
             metadata: MinimalMetadata::of(root)?,
             volume: spec.str("volumeName")?.into(),
             node: spec.str("nodeID")?.into(),
-            healthy_at: required_time(&spec, "healthyAt")?,
-            failed_at: required_time(&spec, "failedAt")?,
+            was_healthy: required_time(&spec, "healthyAt")?.is_some(),
+            failed_at: required_time(&spec, "failedAt")?.map(Box::new),
             was_used: spec.optional_time("lastHealthyAt")?.is_some() || spec.optional_time("lastFailedAt")?.is_some(),
             disk: spec.shared_str("diskID")?,
             eviction_requested: eviction_requested(&spec, status.as_ref())?,

@@ -31,7 +31,8 @@ impl Source for Namespace {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let mut metadata = Metadata::of(root)?;
-        metadata.labels.insert(Self::NAME_LABEL.to_owned(), metadata.name.clone());
+        let labels = metadata.labels.entries().map(|(key, value)| (key.as_str(), value));
+        metadata.labels = labels.chain([(Self::NAME_LABEL, &metadata.name)]).collect();
         Ok(Self { metadata })
     }
 }

@@ -163,6 +163,7 @@ fn addresses(status: &Fields<'_>, kind: &str) -> Result<Vec<String>, Malformed> 
             found.push(address.str("address")?.to_owned());
         }
     }
+    found.shrink_to_fit();
     Ok(found)
 }
 

@@ -1,11 +1,9 @@
 //! Admission webhooks that make the API server reject requests while they are unavailable.
 
-use std::collections::BTreeMap;
-
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Namespace};
 use crate::api::SourceId;
-use crate::selector::LabelSelector;
+use crate::selector::{LabelSelector, Labels};
 
 /// A ValidatingWebhookConfiguration or a MutatingWebhookConfiguration.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,10 +59,11 @@ impl FailClosedWebhook {
     /// Whether the name of a namespace is enough to show that the webhook does not apply to it.
     pub fn excludes_namespace(&self, name: &str) -> bool {
         let mut by_name = self.namespace_selector.clone();
-        by_name.match_labels.retain(|key, _| key == Namespace::NAME_LABEL);
+        by_name.match_labels =
+            by_name.match_labels.entries().filter(|(key, _)| *key == Namespace::NAME_LABEL).collect();
         by_name.expressions.retain(|(key, ..)| key == Namespace::NAME_LABEL);
         (self.exempts_own_namespace && name == self.namespace)
-            || !by_name.matches(&BTreeMap::from([(Namespace::NAME_LABEL.to_owned(), name.to_owned())]))
+            || !by_name.matches(&Labels::from_iter([(Namespace::NAME_LABEL, name)]))
     }
 
     fn of(webhook: &Fields<'_>, service: &Fields<'_>) -> Result<Self, Malformed> {
@@ -88,7 +87,7 @@ impl FailClosedWebhook {
             on_create: on_pod("CREATE", "")?,
             on_kubelet: on_pod("DELETE", "")? || on_pod("UPDATE", "status")?,
             on_cordon: has_rule(webhook, "UPDATE", "nodes", "")?,
-            on_subresource: on_subresource && object_selector.matches(&BTreeMap::new()),
+            on_subresource: on_subresource && object_selector.matches(&Labels::default()),
             namespace_selector: selector("namespaceSelector")?,
             object_selector,
             exempts_own_namespace,

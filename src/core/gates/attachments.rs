@@ -159,7 +159,7 @@ fn check_attachment(
         let evidence = Evidence::new(object, "spec.nodeName", node, "a Node that exists");
         return block(Reason::VolumeAttachmentStale, message, None, evidence);
     }
-    let deleted = attachment.metadata.deletion_timestamp;
+    let deleted = attachment.metadata.deletion_timestamp.as_deref().copied();
     let age = deleted.map(|at| input.now.duration_since(at).as_secs());
     let limit = input.settings.attachments.stuck_seconds;
     if age.is_some_and(|age| age > limit) {

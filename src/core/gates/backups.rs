@@ -87,8 +87,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 /// The nodes whose finding at start can differ from the others: those involved in an operation in progress.
 fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
-    let moves =
-        |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(*key));
+    let moves = |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(key));
     let backed_up =
         facts.cnpg_backups.good().any(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str()));
     let pods = facts.target_pods.good().filter(moves).chain(facts.cnpg_pods.good().filter(|_| backed_up));
@@ -248,12 +247,12 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     // A running pod without a node name may be on the target.
     let here = pod.node_name.as_deref().map_or(pod.phase == "Running", |node| node == input.target);
     let fits = |(key, value, _): &&(&str, Option<&str>, &str)| {
-        pod.metadata.labels.get(*key).is_some_and(|found| value.is_none_or(|value| found == value))
+        pod.metadata.labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
     };
     let Some((key, _, tool)) = MOVERS.iter().find(fits).filter(|_| here && !pod.is_finished()) else { return };
     let (name, target) = (pod.metadata.full_name(), input.target);
     let message = format!("pod {name} on {target} is moving data for {tool}");
-    let value = pod.metadata.labels.get(*key).map_or("", String::as_str);
+    let value = pod.metadata.labels.get(key).map_or("", String::as_str);
     let evidence =
         Evidence::new(format!("Pod {name}"), format!("metadata.labels[{key}]"), value, "finished, or on another node");
     if LISTENERS.iter().any(|start| pod.metadata.name.starts_with(start)) {

@@ -195,7 +195,7 @@ fn is_checked_by_another_gate(input: &GateInput<'_>, assessment: &BudgetSummary)
     let satisfied = budget.filter(|one| one.is_observed() && one.current_healthy >= one.desired_healthy);
     let Some(selector) = satisfied.and_then(|one| one.selector.as_ref()) else { return false };
     AT_ZERO_BY_DESIGN.iter().any(|(key, value, gate)| {
-        selector.match_labels.get(*key).is_some_and(|found| value.is_none_or(|value| found == value))
+        selector.match_labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
             && spec_of(*gate).is_some_and(|gate| gate.policy(input.settings) != Policy::Off)
     })
 }

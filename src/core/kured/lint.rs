@@ -404,7 +404,7 @@ fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut
 /// kustomize-controller removes fields whose manager starts with `kubectl`.
 pub fn flux_strips_lock<'a>(daemon_set: &'a crate::facts::DaemonSet, key: &str) -> Option<(&'a str, &'a str)> {
     let label =
-        crate::api::names::LABELS_FLUX.into_iter().find(|label| daemon_set.metadata.labels.contains_key(*label))?;
+        crate::api::names::LABELS_FLUX.into_iter().find(|label| daemon_set.metadata.labels.contains_key(label))?;
     let manager = daemon_set.annotation_managers.get(key)?;
     manager.starts_with("kubectl").then_some((label, manager.as_str()))
 }

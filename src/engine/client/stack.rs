@@ -16,6 +16,9 @@ use kube::client::middleware::AuthLayer;
 use kube::client::{Body, ConfigExt as _};
 use tower::{BoxError, Service, ServiceBuilder};
 
+/// The most that a connection buffers. With hyper's default, each connection that read a large list keeps over 1 MB.
+const BUFFER_BYTES: usize = 64 * 1024;
+
 /// How a client uses connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Connections {
@@ -114,6 +117,7 @@ impl Stack<'_> {
         connector.set_write_timeout(config.write_timeout);
         connector.set_reset_reader_on_write(config.reset_reader_on_write);
         let mut http = Client::builder(TokioExecutor::new());
+        http.http1_max_buf_size(BUFFER_BYTES);
         if self.connections == Connections::Unpooled {
             http.pool_max_idle_per_host(0);
         }

@@ -130,14 +130,11 @@ impl<'de> Deserialize<'de> for PodSelection {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
 
     #[test]
     fn matches_labels() {
-        let labels: BTreeMap<String, String> =
-            [("app", "web"), ("example.org/tier", "front")].map(|(key, value)| (key.into(), value.into())).into();
+        let labels: crate::selector::Labels = [("app", "web"), ("example.org/tier", "front")].into_iter().collect();
         let rows = [
             ("", true),
             ("app=web", true),

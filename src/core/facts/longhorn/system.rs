@@ -175,6 +175,7 @@ impl Source for InstanceManager {
         }
         engines.sort();
         engines.dedup();
+        engines.shrink_to_fit();
         Ok(Self {
             metadata: MinimalMetadata::of(root)?,
             node: spec.str("nodeID")?.into(),

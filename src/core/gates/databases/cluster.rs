@@ -257,7 +257,7 @@ fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
     let labels = &pod.metadata.labels;
     let of = labels.get("cnpg.io/cluster").is_some_and(|name| *name == cluster.metadata.name)
         || pod.metadata.name == cluster.current_primary;
-    let other = ["cnpg.io/jobRole", "cnpg.io/poolerName"].iter().any(|label| labels.contains_key(*label));
+    let other = ["cnpg.io/jobRole", "cnpg.io/poolerName"].iter().any(|label| labels.contains_key(label));
     let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
     here && of && !other && !pod.is_finished()
 }

@@ -26,7 +26,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
         .filter_map(|(volume, replicas)| Some((volume, *replicas.iter().find(here)?, replicas)))
         // A replica that was never used has no data (longhorn#2673). Erasure-coded volumes are not evaluated by their
         // replicas.
-        .filter(|(_, replica, _)| replica.healthy_at.is_some() || replica.failed_at.is_some())
+        .filter(|(_, replica, _)| replica.was_healthy || replica.failed_at.is_some())
         .collect();
     if held.is_empty() {
         return;

@@ -363,8 +363,8 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
     // The same holds for one that the target's single replica outlived, because the count then relied on that replica.
     let own = replicas.iter().find(|state| state.on_target).filter(|_| here == 1);
     let is_outlived = |state: &&ReplicaState<'_>| {
-        let (Some(own), Some(failed_at)) = (own, state.object.failed_at) else { return false };
-        own.healthy || own.object.failed_at.is_some_and(|at| at > failed_at)
+        let (Some(own), Some(failed_at)) = (own, &state.object.failed_at) else { return false };
+        own.healthy || own.object.failed_at.as_ref().is_some_and(|at| at > failed_at)
     };
     if healthy >= wanted || (healthy >= least && bad.iter().all(is_outlived)) {
         return None;

@@ -101,7 +101,7 @@ pub(super) struct ReplicaState<'a> {
 impl ReplicaState<'_> {
     /// Whether the replica has never held data. It may already be scheduled.
     pub const fn is_unused(&self) -> bool {
-        self.object.healthy_at.is_none() && self.object.failed_at.is_none()
+        !self.object.was_healthy && self.object.failed_at.is_none()
     }
 }
 

@@ -42,7 +42,7 @@ fn in_transition(view: &VolumeState<'_, '_>) -> Problem {
     let state = view.volume.state.as_str();
     let since = match state {
         "attaching" => view.attachment().filter(|one| one.attached != Some(true)).and_then(|one| one.created),
-        "detaching" => view.attachment().and_then(|one| one.metadata.deletion_timestamp),
+        "detaching" => view.attachment().and_then(|one| one.metadata.deletion_timestamp.as_deref().copied()),
         "creating" => view.volume.created,
         _ => None,
     };

@@ -8,6 +8,7 @@ use crate::drain::PodEntry;
 use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
+use crate::selector::Labels;
 
 /// The fail-closed webhooks that have a rule for pods or nodes.
 pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a FailClosedWebhook> {
@@ -198,7 +199,7 @@ impl<'a> Matcher<'_, 'a> {
 
     /// Whether the webhook applies to pods that did not opt in, in at least one namespace.
     fn intercepts_unlabeled_pods(&mut self, webhook: &'a FailClosedWebhook) -> bool {
-        if !webhook.object_selector.matches(&BTreeMap::new()) {
+        if !webhook.object_selector.matches(&Labels::default()) {
             return false;
         }
         !webhook.needs_namespace_labels()

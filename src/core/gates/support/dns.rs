@@ -7,7 +7,7 @@
 pub(crate) mod placement;
 pub(crate) mod snapshot;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::listing::{Listing, read_built_in};
 use super::nodes;
@@ -16,6 +16,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Service, TriState};
 use crate::gates::{Draft, GateInput};
 use crate::mutant;
+use crate::selector::Labels;
 
 /// One DNS endpoint, merged across address families.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -175,7 +176,7 @@ pub(crate) fn deployments<'a>(
     Some((dns, all.items))
 }
 
-fn is_dns(labels: &BTreeMap<String, String>) -> bool {
+fn is_dns(labels: &Labels) -> bool {
     // Match the exact value: `node-local-dns` is only a cache, and `kube-dns-autoscaler` is not a DNS server.
     labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
 }

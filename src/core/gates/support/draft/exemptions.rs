@@ -130,7 +130,11 @@ fn full<T>(listed: &Listed<T>, metadata: fn(&T) -> &Metadata) -> Annotations<'_>
 }
 
 fn minimal<T>(listed: &Listed<T>, metadata: fn(&T) -> &MinimalMetadata) -> Annotations<'_> {
-    listed.good().map(metadata).filter_map(|one| one.exemption.as_deref().map(|why| (one.full_name(), why))).collect()
+    listed
+        .good()
+        .map(metadata)
+        .filter_map(|one| one.exemption.as_ref().map(|why| (one.full_name(), why.as_str())))
+        .collect()
 }
 
 #[cfg(test)]

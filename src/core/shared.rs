@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 const MIN_PURGE_SIZE: usize = 1_000;
 
 /// A pointer to a value that equal values share. It compares, sorts and prints like the value.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Shared<T>(Arc<T>);
 
 /// A string that many objects repeat.
