@@ -13,8 +13,10 @@ use super::turns::Turns;
 use crate::observe::{Freshness, Mark, Sharing};
 use crate::runtime::Clock;
 
-/// The maximum age of a read for a start, and for a run that is alone. It covers steps that follow each other at once.
-pub(super) const MIN_AGE: Duration = Duration::from_secs(1);
+/// The maximum age of a read for a start.
+pub(super) const START_AGE: Duration = Duration::from_secs(1);
+/// The same for a run that is alone, and for any run. The first covers steps that follow each other at once, but no poll.
+const RUN_AGE: (Duration, Duration) = (Duration::from_millis(1_900), Duration::from_secs(5));
 /// How much each other run in flight adds to the slack.
 const SLACK_PER_RUN: Duration = Duration::from_millis(100);
 const MAX_SLACK: Duration = Duration::from_secs(2);
@@ -47,8 +49,11 @@ impl RunReads {
                 turns.reads.gather(clock, slack).await;
             }
         }
-        let (since, max_age) =
-            if is_pending { (turns.changes().ended, MIN_AGE) } else { (self.since, MIN_AGE + 2 * slack) };
+        let (since, max_age) = if is_pending {
+            (turns.changes().ended, START_AGE)
+        } else {
+            (self.since, RUN_AGE.1.min(RUN_AGE.0 + 2 * slack))
+        };
         let freshness = Freshness { since, max_age, fresh: policy.fresh.clone(), lasting: policy.lasting };
         self.policy = Some(policy);
         Sharing::new(&turns.reads, clock, freshness)

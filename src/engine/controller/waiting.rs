@@ -12,7 +12,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::Reconciler;
 use super::records::Records;
-use super::run_reads::MIN_AGE;
+use super::run_reads::START_AGE;
 use super::triggers::Refresh;
 use super::turns::{Changes, SNAPSHOT_AGE, Snapshot};
 use crate::execute::Fenced;
@@ -112,7 +112,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     pub(super) async fn admit(&mut self, record: &Maintenance) -> Permit {
         let has_finalizer = record.metadata.finalizers.iter().flatten().any(|one| one == plan::FINALIZER);
         loop {
-            let (start, wait) = self.check_turn(record, MIN_AGE).await;
+            let (start, wait) = self.check_turn(record, START_AGE).await;
             if wait.is_none() || has_finalizer {
                 return Permit::to_start(start, wait, record.spec.trigger == Trigger::Manual);
             }
