@@ -33,6 +33,7 @@ fn kured(lock: Option<&str>) -> Value {
 fn worker(name: &str) -> Value {
     let mut document = node(name);
     document["metadata"]["labels"] = json!({"kubernetes.io/hostname": name});
+    document["status"]["conditions"].as_array_mut().expect("a list").retain(|one| one["type"] != "EtcdIsVoter");
     document
 }
 

@@ -13,15 +13,20 @@ use crate::scenarios::kured::scenario::SUCCESS;
 const WORKERS: [&str; 7] = ["a1", "a2", "a3", "a4", "a5", "b1", "b2"];
 const SOAK_SECONDS: i64 = 45;
 
-/// Adds the workers, and a volume with replicas on `b1` and `b2`. Pods stay on the servers.
-fn add_workers(inner: &mut Inner, now: Timestamp) {
-    for (name, host) in WORKERS.into_iter().zip(10..) {
+/// Adds workers. Pods stay on the servers.
+fn add_workers(inner: &mut Inner, workers: &[&str], now: Timestamp) {
+    for (name, host) in workers.iter().zip(10..) {
         let mut node = fixture::node(name, &format!("10.0.0.{host}"), false, &format!("boot-of-{name}"), now);
         node["metadata"]["labels"]["topology.kubernetes.io/zone"] = json!(&name[..1]);
         node["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
         inner.store.seed(node, now);
     }
-    crate::scenarios::defaults::mark_verified(inner, &WORKERS, now);
+    crate::scenarios::defaults::mark_verified(inner, workers, now);
+}
+
+/// Adds all workers, and a volume with replicas on `b1` and `b2`.
+fn add_zones(inner: &mut Inner, now: Timestamp) {
+    add_workers(inner, &WORKERS, now);
     let mut objects = fixture::volume("shared", &["b1", "b2"], now);
     objects.extend(fixture::longhorn_node("b1", &["shared-e-0"], now));
     objects.extend(fixture::longhorn_node("b2", &[], now));
@@ -31,11 +36,17 @@ fn add_workers(inner: &mut Inner, now: Timestamp) {
     }
 }
 
+/// Sets the limit without a pool, and shortens the window.
+fn allow(settings: &mut Settings, nodes: u32) {
+    (settings.limits.max_unavailable, settings.max_nodes_per_window) = (nodes, 9);
+    settings.windows[0].end = Some("02:13".parse().expect("a time"));
+}
+
 /// kured runs on the nodes that have a sentinel, and on the servers.
 const FLEET: Scenario = Scenario {
     flags: |flags| (flags.concurrency, flags.period) = (3, Duration::from_secs(20)),
-    prepare: add_workers,
-    configure: |settings| (settings.limits.max_unavailable, settings.max_nodes_per_window) = (3, 9),
+    prepare: |inner, now| add_workers(inner, &WORKERS[..4], now),
+    configure: |settings| allow(settings, 3),
     sentinels: &["a1", "a2", "a3"],
     ..SUCCESS
 };
@@ -76,6 +87,7 @@ fn a_pool_rolls_zone_by_zone_within_kureds_concurrency() {
             );
             settings.pools = Settings::parse(&text, "scenario").expect("valid").pools;
         },
+        prepare: add_zones,
         sentinels: &["n3", "b2", "b1", "a5", "a4", "a3", "a2", "a1"],
         ..FLEET
     });
@@ -96,10 +108,7 @@ fn a_pool_rolls_zone_by_zone_within_kureds_concurrency() {
 
 #[test]
 fn maints_limit_applies_if_it_is_lower() {
-    let result = simulate_fleet(&Scenario {
-        configure: |settings| (settings.limits.max_unavailable, settings.max_nodes_per_window) = (2, 9),
-        ..FLEET
-    });
+    let result = simulate_fleet(&Scenario { configure: |settings| allow(settings, 2), ..FLEET });
     assert_all_succeed(&result, 3);
     assert_eq!(peak(&intervals(&result, Phase::Cordoning, Phase::Succeeded)), 2, "{}", result.details());
 }
@@ -134,10 +143,15 @@ fn runs_that_withdraw_their_grants_do_not_block_each_other() {
 }
 
 async fn cordon_a_fourth_node(sim: &KuredSimulation) {
+    let set_cordon = |is_set: bool| {
+        sim.base.with(|_, inner, _| {
+            inner.store.edit(&ObjectKey::node("a4"), |node| node["spec"]["unschedulable"] = json!(is_set));
+        });
+    };
     sim.until(|sim| count_runs(sim, |record| record.phase().is_in_flight()) == 3).await;
-    sim.base.with(|_, inner, _| {
-        inner.store.edit(&ObjectKey::node("a5"), |node| node["spec"]["unschedulable"] = json!(true));
-    });
+    set_cordon(true);
+    sim.until(|sim| count_runs(sim, |record| record.phase().is_in_flight()) == 0).await;
+    set_cordon(false);
 }
 
 #[test]
