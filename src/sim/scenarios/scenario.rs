@@ -376,7 +376,8 @@ async fn command(sim: &Simulation) {
 async fn held(sim: &Simulation) {
     let path = (1, TARGET.to_owned());
     drain(sim).await;
-    sim.until_phase(&["Returning"]).await;
+    // A new leader that finds the node back passes through Returning at once.
+    sim.until_phase(&["Returning", "Verifying"]).await;
     sim.with(|_, inner, _| inner.paths.insert(path.clone(), KubeletPath::PooledOnly));
     sim.until_phase(&["Held"]).await;
     sleep(Duration::from_secs(15)).await;
