@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::SignedDuration;
-use maint_core::api::Phase;
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::{Phase, SourceId};
 use maint_core::config::Settings;
 use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
 use maint_core::facts::Facts;
@@ -391,7 +391,11 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 return step;
             }
         }
-        let required = plan::required_facts(record, &self.settings, self.awaits.as_ref());
+        let mut required = plan::required_facts(record, &self.settings, self.awaits.as_ref());
+        if self.placement.as_ref().is_none_or(|placement| placement.node != required.node) {
+            // Only a leader on the target looks for another replica.
+            required.sources.remove(&SourceId::OwnPods);
+        }
         let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
         self.reads.on_facts(&facts, &self.name);
         self.dns.tally().on_refresh(record, term, &facts, &self.settings, clock.now());
