@@ -61,7 +61,7 @@ fn regression_seeds_pass() {
 /// and the real client orders simultaneous requests differently.
 #[test]
 fn both_transports_report_the_same_failures() {
-    let (seeds, mut alike) = (sample::or_full(2, 100), 0);
+    let (seeds, mut alike) = (sample::or_full(3, 100), 0);
     for case in (1..=seeds).map(SimulationCase::of) {
         let [typed, api] =
             [Transport::Typed, Transport::Api].map(|transport| simulate(transport, &case, false).expect("a runtime"));
