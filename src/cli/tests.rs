@@ -33,7 +33,7 @@ async fn run_with(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts)
 /// Like [`run_with`], with settings.
 async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, settings: Settings) -> (Exit, String) {
     let cli = Cli::try_parse_from([&["maint"], arguments].concat()).expect("usage");
-    let session = cluster.session(settings.clone());
+    let session = Box::new(cluster.session(settings.clone()));
     let interrupts = || Ok(interrupts);
     let done = match &cli.verb {
         Command::Reboot(args) => match args.build_spec(&settings) {

@@ -103,8 +103,8 @@ pub fn maintenances(
             Need::Unserved(name) => {
                 let earlier = &records.iter().find(|record| record.name() == *name)?.spec;
                 let mut record = new(earlier.action.get().ok()?, &earlier.requested_by, &earlier.reason)?;
-                let MaintenanceSpec { scope, strategy, cause, .. } = earlier.clone();
-                record.spec = MaintenanceSpec { scope, strategy, cause, ..record.spec };
+                let MaintenanceSpec { scope, cause, strategy, .. } = earlier.clone();
+                record.spec = MaintenanceSpec { scope, cause, strategy, ..record.spec };
                 Some(record)
             }
         }

@@ -60,6 +60,7 @@ pub struct Occurrence {
 
 /// The parts of a simulation's configuration that the checks need.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Rules {
     /// `max_unavailable`
     pub max_unavailable: usize,

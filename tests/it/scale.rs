@@ -133,7 +133,6 @@ async fn every_node() {
 
 /// Plans for all nodes of the cluster, and of one a tenth of its size.
 #[tokio::test]
-#[expect(clippy::print_stdout, reason = "figures")]
 async fn plan_for_all_nodes() {
     let plan = |nodes: usize| {
         measure(".all", nodes, true, &["plan", "-o", "json"], move |code, text| {

@@ -55,7 +55,7 @@ impl Plan {
             Scope::find(&settings, scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         }
         let gathered = self.input.gather(common, &settings, preview::sources(&settings), self.node.as_deref()).await?;
-        let leader = if self.input.is_live() { leader(common, &gathered.facts).await } else { None };
+        let leader = if self.input.is_live() { Box::pin(leader(common, &gathered.facts)).await } else { None };
         let options = Options {
             settings: &settings,
             leader: leader.as_deref(),

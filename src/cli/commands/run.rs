@@ -54,7 +54,7 @@ impl Run {
     /// See [`RequestArgs`]. Also fails if the command is not found locally.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (session, (spec, scope)) = open_and_validate(common, |settings| self.build_spec(settings)).await?;
-        self.run_in(&session, common, spec, &scope, Interrupts::listen).await
+        Box::pin(self.run_in(&session, common, spec, &scope, Interrupts::listen)).await
     }
 
     /// Builds the spec and resolves its scope.

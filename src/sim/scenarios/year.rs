@@ -31,7 +31,7 @@ use super::runner::Baseline;
 use super::{Plan, Simulation, Transport, inject, replica, round};
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
-use crate::cluster::ACTION_NAMESPACE;
+use crate::cluster::{ACTION_NAMESPACE, World};
 use crate::faults::Chances;
 use crate::invariants::Rules;
 use crate::invariants::views::{boot_id, holders, in_flight, is_notified, phase};
@@ -134,7 +134,7 @@ impl Year {
 
     /// Brings the cluster up to date after a gap. Events have expired meanwhile.
     fn resume(&mut self) {
-        self.sim.with(|world, inner, now| world.resume(inner, now));
+        self.sim.with(World::resume);
         self.sim.with(|_, inner, _| {
             for group in ["", "events.k8s.io"] {
                 for event in inner.store.all(group, "events").cloned().collect::<Vec<_>>() {

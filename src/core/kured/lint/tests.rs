@@ -224,7 +224,7 @@ fn is_gated_when_the_url_points_to_maint() {
 
 #[test]
 fn detects_or_assumes_alert_filters() {
-    let rows = [
+    let rows = vec![
         (installed(&[]), false),
         (installed(&["--alert-filter-regexp=^maint"]), true),
         (installed(&["--alert-filter-match-only"]), true),
