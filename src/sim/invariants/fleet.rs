@@ -17,7 +17,7 @@ pub(super) fn pool_of<'a>(rules: &'a Rules, objects: &Objects, node: &str) -> Op
     rules.pools.iter().find(|pool| Labels::parse(&pool.selector.to_string()).is_ok_and(|labels| labels.matches(node)))
 }
 
-fn is_server(objects: &Objects, node: &str) -> bool {
+pub(super) fn is_server(objects: &Objects, node: &str) -> bool {
     let roles = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd"];
     views::node(objects, node).is_some_and(|node| roles.iter().any(|role| label(node, role).is_some()))
 }

@@ -1,10 +1,12 @@
 //! The invariant that no TTL or timeout counts as verification or lets the next node start.
 
+use std::collections::BTreeSet;
+
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::views::{self, boot_id, changes, phase};
-use super::{History, Objects, Rules, Violation};
+use super::{History, Objects, Rules, Violation, fleet};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 
@@ -22,7 +24,7 @@ pub fn timeout_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
         }
         for change in changes(step, "maint.dev", "maintenances") {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
-            if let Some(why) = verification_error(objects, before, after, step.at) {
+            if let Some(why) = verification_error(rules, objects, before, after, step.at) {
                 let node = object::text(after, "/spec/nodeName");
                 let what = format!("node {node} moved from {} to {} although {why}", phase(before), phase(after));
                 found.push(Violation { invariant: "timeout-never-passes", step: step.number, what });
@@ -58,7 +60,19 @@ fn has_failed_elsewhere(record: &Value, path: &str, name: &str) -> bool {
         || rest.split_once(": ").is_some_and(|(node, verdict)| node != name && verdict.starts_with("unhealthy"))
 }
 
-fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Timestamp) -> Option<String> {
+/// The node at the end of a path (`n1 -> n2: broken`), if it is a worker other than `name`.
+fn other_worker<'a>(objects: &Objects, path: &'a str, name: &str) -> Option<&'a str> {
+    let node = path.split_once(" -> ")?.1.split(':').next()?;
+    (node != name && !fleet::is_server(objects, node)).then_some(node)
+}
+
+fn verification_error(
+    rules: &Rules,
+    objects: &Objects,
+    before: &Value,
+    after: &Value,
+    now: Timestamp,
+) -> Option<String> {
     let (from, to) = (phase(before), phase(after));
     if from == to || !views::in_flight(before) || !is_set(before, "/status/committedAt") {
         return None;
@@ -77,8 +91,14 @@ fn verification_error(objects: &Objects, before: &Value, after: &Value, now: Tim
         return Some(format!("its boot ID is still {boot}"));
     }
     let paths = after.at("/status/matrix/broken").and_then(Value::as_array).into_iter().flatten();
-    let broken = paths.filter_map(Value::as_str).find(|path| {
-        peers_are_ready(objects, path, name, now) && !(from == "Verifying" && has_failed_elsewhere(after, path, name))
+    let mut paths = paths.filter_map(Value::as_str);
+    // Other workers may be unreachable while there are fewer of them than the limit.
+    let workers: BTreeSet<&str> = paths.clone().filter_map(|path| other_worker(objects, path, name)).collect();
+    let tolerates_workers = !fleet::is_at_limit(rules, objects, name, workers.into_iter());
+    let broken = paths.find(|path| {
+        let is_excused = (from == "Verifying" && has_failed_elsewhere(after, path, name))
+            || (tolerates_workers && other_worker(objects, path, name).is_some());
+        peers_are_ready(objects, path, name, now) && !is_excused
     });
     if matches!(to, "Uncordoning" | "Succeeded")
         && let Some(path) = broken
@@ -124,6 +144,19 @@ pub(super) mod tests {
 
     fn update_status(history: &mut HistoryBuilder, change: fn(&mut Value)) {
         history.record("n1", change);
+    }
+
+    /// Uncordons n1 with these broken paths, in a pool of three workers with a limit of two.
+    fn uncordon_in_pool(history: &mut HistoryBuilder, broken: &[&str]) {
+        for node in ["n1", "n2", "n3"] {
+            history.edit("person", node, |node| node["metadata"]["labels"] = json!({"pool": "two"}));
+        }
+        committed(history, "Verifying");
+        history.wait(120);
+        history.record("n1", |status| {
+            status["phase"] = json!("Uncordoning");
+            status["matrix"] = json!({"broken": broken});
+        });
     }
 
     pub(crate) const TIMEOUT_NEVER_PASSES: &[Row] = &[
@@ -185,6 +218,9 @@ pub(super) mod tests {
                 status["matrix"] = json!({"broken": ["n2 -> n1"]});
             });
         }),
+        ("a pool tolerates one other worker", false, |history| uncordon_in_pool(history, &["n3 -> n2: broken"])),
+        ("but not two", true, |history| uncordon_in_pool(history, &["n3 -> n2: broken", "n2 -> n3: broken"])),
+        ("nor the node itself", true, |history| uncordon_in_pool(history, &["n3 -> n1: broken"])),
         ("ended by a timeout", true, |history| {
             committed(history, "Returning");
             update_status(history, |status| status["phase"] = json!("Failed"));

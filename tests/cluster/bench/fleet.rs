@@ -86,11 +86,10 @@ impl Pool {
 
     /// The top-level settings. The monitor has its defaults.
     fn settings(self, opens: Timestamp) -> String {
-        let (Self { nodes, percent }, start) = (self, opens.strftime("%H:%M"));
+        let (percent, start) = (self.percent, opens.strftime("%H:%M"));
         format!(
             r#"mode = "auto"
 monitor = {{}}
-max_nodes_per_window = {nodes}
 windows = [{{ name = "roll", days = ["mon-sun"], start = "{start}", duration = "4h", zone = "UTC" }}]
 pools = [{{ name = "kwok", selector = "test=kwok", max_unavailable = "{percent}%", canary = true }}]"#
         )

@@ -122,7 +122,7 @@ impl Site {
             world
         });
         (setup.begin, setup.timing.warm_up) = (begin, WARM_UP);
-        setup.replica_nodes = Some(self.pick(["n1", "n2"], ["n4", "n9"]));
+        setup.replica_nodes = Some(self.pick(["n1", "n2"], ["n9", "n1"]));
         setup.kured = (self == Self::ThreeNodes).then(|| (kured::defaults::flags(), &[][..]));
         setup
     }
