@@ -31,7 +31,7 @@ use crate::runtime::Env;
 
 /// Interval between lists of the Maintenances when no watch event arrives.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
-/// Minimum interval between lists, so that many runs that are requested or end together cause one.
+/// Minimum interval between lists with several runs, so that those that are requested or end together cause one.
 const MIN_LIST_INTERVAL: Duration = Duration::from_millis(100);
 /// Delay after a failed list.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -94,7 +94,7 @@ where
         let (mut include_finished, mut is_first) = (true, true);
         let mut next_list = self.env.clock.instant();
         let ended = loop {
-            if self.env.clock.instant() < next_list {
+            if running.len() > 1 && self.env.clock.instant() < next_list {
                 self.env.clock.sleep_until(next_list).await;
             }
             next_list = self.env.clock.instant() + MIN_LIST_INTERVAL;

@@ -2,13 +2,13 @@
 //! waiting request's turn (decision 0013).
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::facts::Facts;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, Notify};
 
 use crate::observe::{Mark, SharedReads};
 use crate::runtime::Instant;
@@ -43,18 +43,37 @@ pub(super) struct Turns {
     pub(super) start: Arc<Mutex<Option<Snapshot>>>,
     /// Held while a request that cannot start updates its status, so that many of them do not delay a start.
     pub(super) background: Arc<Mutex<()>>,
-    changes: watch::Sender<Changes>,
+    changes: std::sync::Mutex<Changes>,
+    /// Wakes in a fixed order. A watch channel wakes in a random one, so a simulation could not be repeated.
+    changed: Notify,
 }
 
 impl Turns {
     pub(super) fn changes(&self) -> Changes {
-        *self.changes.borrow()
+        *self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, change: impl FnOnce(&mut Changes)) {
+        let mut changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
+        changes.any += 1;
+        change(&mut changes);
+    }
+
+    fn announce(&self, change: impl FnOnce(&mut Changes)) {
+        self.record(change);
+        self.changed.notify_waiters();
     }
 
     /// Waits until the changes so far are relevant.
-    pub(super) async fn wait_for(&self, is_relevant: impl FnMut(&Changes) -> bool) {
-        // The sender outlives this call, so the wait cannot fail.
-        let _is_open = self.changes.subscribe().wait_for(is_relevant).await.is_ok();
+    pub(super) async fn wait_for(&self, mut is_relevant: impl FnMut(&Changes) -> bool) {
+        loop {
+            // Created before the check, so that no change is missed.
+            let changed = self.changed.notified();
+            if is_relevant(&self.changes()) {
+                return;
+            }
+            changed.await;
+        }
     }
 
     /// Reports an attempt to write a status. A write that failed may still have been applied. `has_turn` is whether a
@@ -64,7 +83,7 @@ impl Turns {
         if from == Phase::Pending && to.is_in_flight() {
             // No later start, and no run that counts this one, rests on a read from before it.
             self.reads.invalidate_all();
-            self.changes.send_modify(|changes| changes.any += 1);
+            self.announce(|_| {});
         } else if from != to && (to.is_terminal() || to == Phase::Held) {
             self.on_end();
         } else if to == Phase::Pending
@@ -73,29 +92,26 @@ impl Turns {
         {
             // The request joined the queue or gave up its place.
             self.reads.invalidate(SourceId::Maintenances);
-            self.changes.send_modify(|changes| changes.any += 1);
+            self.announce(|_| {});
         }
     }
 
     /// Reports that a run ended, became held or finished its cleanup.
     pub(super) fn on_end(&self) {
         let ended = self.reads.mark();
-        self.changes.send_modify(|changes| (changes.any, changes.ended) = (changes.any + 1, ended));
+        self.announce(|changes| changes.ended = ended);
     }
 
     /// Reports a change to kured's lock.
     pub(super) fn on_lock_change(&self) {
         self.reads.invalidate(SourceId::DaemonSets);
-        self.changes.send_modify(|changes| (changes.any, changes.locks) = (changes.any + 1, changes.locks + 1));
+        self.announce(|changes| changes.locks += 1);
     }
 
     /// Reports a new request. That brings no other request's turn, so none is woken.
     pub(super) fn on_request(&self) {
         self.reads.invalidate(SourceId::Maintenances);
-        self.changes.send_if_modified(|changes| {
-            changes.any += 1;
-            false
-        });
+        self.record(|_| {});
     }
 
     /// Frees the facts that are too old to be used.
