@@ -1,7 +1,8 @@
 //! Unattended reboot requests that do not come from kured: node triggers and `maint reboot --tonight`.
 //!
 //! A request is for one boot. While its cause lasts, a node without an active Maintenance gets a new one, so a run that
-//! backs out is tried again in the next window. A node with an active Maintenance gets none, whoever requested that one.
+//! backs out is tried again in the next window. A node with an active Maintenance gets none, regardless of who
+//! requested that one.
 
 #[cfg(test)]
 mod tests;

@@ -15,8 +15,10 @@ use crate::runtime::Clock;
 
 /// The maximum age of a read for a start.
 pub(super) const START_AGE: Duration = Duration::from_secs(1);
-/// The same for a run that is alone, and for any run. The first covers steps that follow each other at once, but no poll.
-const RUN_AGE: (Duration, Duration) = (Duration::from_millis(1_900), Duration::from_secs(5));
+/// The same for a run that is alone. It covers steps that follow each other at once, but no poll.
+const SINGLE_RUN_AGE: Duration = Duration::from_millis(1_900);
+/// The same for any run.
+const MAX_RUN_AGE: Duration = Duration::from_secs(5);
 /// How much each other run in flight adds to the slack.
 const SLACK_PER_RUN: Duration = Duration::from_millis(100);
 const MAX_SLACK: Duration = Duration::from_secs(2);
@@ -52,7 +54,7 @@ impl RunReads {
         let (since, max_age) = if is_pending {
             (turns.changes().ended, START_AGE)
         } else {
-            (self.since, RUN_AGE.1.min(RUN_AGE.0 + 2 * slack))
+            (self.since, MAX_RUN_AGE.min(SINGLE_RUN_AGE + 2 * slack))
         };
         let freshness = Freshness { since, max_age, fresh: policy.fresh.clone(), lasting: policy.lasting };
         self.policy = Some(policy);

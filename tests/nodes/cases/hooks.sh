@@ -1,6 +1,6 @@
 # A hook's Jobs run on another node, before the drain and after the uncordon. A pre-hook that times out is stopped first.
 label=node.kubernetes.io/exclude-from-external-load-balancers
-exclusion() { kubectl get node worker2 -o json | jq --arg label "$label" '.metadata.labels[$label]'; }
+exclusion() { kubectl get node worker2 -o json | jq --arg key "$label" '.metadata.labels[$key]'; }
 is_excluded() { [[ $(exclusion) == '"true"' ]]; }
 hook_job() { latest_run worker2 | jq -er ".status.hooks[0].$1.job"; }
 hook_log() { kubectl -n maint-hooks logs "job/$(hook_job "$1")"; }

@@ -19,8 +19,8 @@ wait_for_phase worker3 Succeeded
 has_rebooted worker3 "$before"
 run=$(run_name worker3)
 wait_until 120 nothing_is_left
-# Several polls of the monitor.
-sleep 20
+readonly SEVERAL_MONITOR_POLLS=20
+sleep "$SEVERAL_MONITOR_POLLS"
 assert_equal "$(run_name worker3)" "$run"
 expect 0 "STILL SET after a reboot: worker3" maint status
 kubectl label node worker3 example.com/reboot-
