@@ -51,7 +51,8 @@ impl Demo {
 
     /// Starts a replica. Returns it and the addresses that it has logged once it listens for kured.
     fn replica(&self, arguments: &[&str]) -> (Process, Vec<String>) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", r#"ulimit -Sn 256 && exec "$0" "$@""#, env!("CARGO_BIN_EXE_maint")]);
         command.args(["serve", "-v", "--listen", "127.0.0.1:0", "--kubeconfig", &self.kubeconfig]).args(arguments);
         let mut process = Process(command.env_clear().stderr(Stdio::piped()).spawn().expect("it runs"));
         let mut addresses = Vec::new();
@@ -64,6 +65,9 @@ impl Demo {
                 break;
             }
         }
+        let limits = std::fs::read_to_string(format!("/proc/{}/limits", process.0.id())).expect("its limits");
+        let files: Vec<_> = limits.split("Max open files").nth(1).expect("a limit").split_whitespace().collect();
+        assert_eq!(files[0], files[1], "a replica raises its soft limit on open files");
         (process, addresses)
     }
 }

@@ -6,6 +6,7 @@ use clap::Args;
 use maint_engine::client::install_crypto_provider;
 use maint_engine::runtime::Env;
 use maint_engine::serve::{LiveOptions, ReplicaEnd, serve};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use crate::cli::page::{PageOptions, Source};
 use crate::cli::{Common, Exit};
@@ -30,6 +31,7 @@ impl Serve {
     /// Runs until the lease is lost or a stop signal arrives.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
+        raise_open_file_limit();
         let settings = common.settings()?;
         for warning in settings.warnings() {
             tracing::warn!("{warning}");
@@ -50,6 +52,16 @@ impl Serve {
             ReplicaEnd::ElectionFailed => "leader election stopped unexpectedly".to_owned(),
         };
         anyhow::bail!("exiting: {reason}; this replica must be restarted")
+    }
+}
+
+/// Each watch and each eviction in flight holds a connection. The soft limit of containerd 2, 1,024 files, is too low for
+/// a large pool.
+fn raise_open_file_limit() {
+    let raised =
+        getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
+    if let Err(error) = raised {
+        tracing::debug!(%error, "failed to raise the limit on open files");
     }
 }
 

@@ -36,8 +36,8 @@ const MIN_HEARTBEAT_AGE: i64 = 300;
 const MIN_EXPECTED_DURATION: i64 = 60;
 const MAX_EXPECTED_DURATION: i64 = 86_400;
 
-/// Each concurrent eviction holds a connection, and 32 measured no faster than 16.
-const MAX_PARALLEL_EVICTIONS: i64 = 32;
+/// Each concurrent eviction holds a connection. A node rarely has more pods than this.
+const MAX_PARALLEL_EVICTIONS: i64 = 256;
 
 /// One week, in seconds.
 const MAX_TIMEOUT: i64 = 604_800;
@@ -490,9 +490,9 @@ mod tests {
                 "longhorn.namespace = \"Longhorn\"",
                 Some("`longhorn.namespace` is `Longhorn`, which is not a valid namespace"),
             ),
-            ("run.parallel_evictions = 32", None),
-            ("run.parallel_evictions = 0", Some("`run.parallel_evictions` is 0, expected 1 to 32")),
-            ("run.parallel_evictions = 33", Some("`run.parallel_evictions` is 33, expected 1 to 32")),
+            ("run.parallel_evictions = 256", None),
+            ("run.parallel_evictions = 0", Some("`run.parallel_evictions` is 0, expected 1 to 256")),
+            ("run.parallel_evictions = 257", Some("`run.parallel_evictions` is 257, expected 1 to 256")),
             ("gates.exclusive = \"require\"", None),
             ("gates.exclusive = \"warn\"", Some("`gates.exclusive` is warn, expected require")),
             ("gates.window = \"off\"", Some("`gates.window` is off, expected require")),

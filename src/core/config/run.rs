@@ -24,7 +24,7 @@ pub struct RunSettings {
     pub sweep_interval_seconds: i64,
     /// How long the cluster must stay healthy before the run ends.
     pub settle_for_seconds: i64,
-    /// Maximum number of concurrent eviction requests, 1 to 32. Terminating and waiting pods do not count.
+    /// Maximum number of concurrent eviction requests, 1 to 256. Terminating and waiting pods do not count.
     pub parallel_evictions: usize,
     /// How long a client has to claim a `go`.
     pub go_seconds: i64,
@@ -47,7 +47,7 @@ impl Default for RunSettings {
             sweeps: 3,
             sweep_interval_seconds: 30,
             settle_for_seconds: 60,
-            parallel_evictions: 16,
+            parallel_evictions: 128,
             go_seconds: 30,
             when_healed: WhenHealed::Finish,
             allow_self: false,

@@ -68,6 +68,7 @@ pub(super) fn build(config: &Config, token: &PluginToken, connections: Connectio
     let stack = Stack { config: &config, auth: auth.as_deref(), connections };
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
+    tcp.set_nodelay(true);
     let Some(url) = &config.proxy_url else { return stack.over(tcp) };
     let unsupported = || kube::Error::ProxyProtocolUnsupported { proxy_url: Box::new(url.clone()) };
     // The matcher separates the proxy's address from its credentials.
