@@ -9,7 +9,7 @@
 
 mod pool;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -51,8 +51,16 @@ pub(super) const GATE: GateSpec = GateSpec {
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let runs = input.facts.maintenances.good();
-    let cancelled = runs.filter(|run| run.occurrence.is_some() && run.phase == Phase::Cancelled);
-    let mut nodes: BTreeSet<&str> = cancelled.map(|run| run.node_name.as_str()).collect();
+    let mut attempts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    let mut nodes = BTreeSet::new();
+    for run in runs {
+        let Some(occurrence) = run.occurrence.as_deref() else { continue };
+        let count = attempts.entry((&run.node_name, occurrence)).or_default();
+        *count += 1;
+        if run.phase == Phase::Cancelled || *count >= MAX_RUNS_PER_NODE {
+            nodes.insert(run.node_name.as_str());
+        }
+    }
     // A node does not wait for its own soak, or for itself as the canary.
     for pool in &input.settings.pools {
         let fleet = Fleet::of(input.facts, input.settings);
@@ -62,6 +70,9 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     nodes.extend(nodes_that(input, |node| not_ready(node).is_some()));
     nodes
 }
+
+/// How often a node is maintained in one window. One that asks again after every reboot would otherwise reboot all night.
+const MAX_RUNS_PER_NODE: usize = 3;
 
 /// The object that this gate's evidence refers to.
 const SETTINGS: &str = "the configuration";
@@ -192,6 +203,7 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurren
     let runs: Vec<&Maintenance> =
         records.into_iter().filter(|record| record.occurrence.as_deref() == Some(id.as_str())).collect();
     check_failed_runs(input, draft, &id, &runs);
+    check_repeated_runs(input, draft, &id, &runs);
     let fleet = Fleet::of(input.facts, input.settings);
     let own_pool = fleet.place(input.target).pool;
     let started = fleet.started(own_pool, &id);
@@ -237,6 +249,18 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, run
                 Evidence::new(&object, "status.phase", record.phase.as_str(), "no earlier attempt in this window");
             draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
         }
+    }
+}
+
+fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
+    let node = input.target;
+    let count = runs.iter().filter(|run| run.node_name == node && run.phase == Phase::Succeeded).count();
+    if count >= MAX_RUNS_PER_NODE {
+        let message =
+            format!("{node} was already maintained {count} times in window {id}; the next run is in the next window");
+        let expected = format!("fewer than {MAX_RUNS_PER_NODE}");
+        let evidence = Evidence::new(format!("Node {node}"), "runs in this window", count.to_string(), expected);
+        draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
     }
 }
 

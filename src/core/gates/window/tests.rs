@@ -242,6 +242,15 @@ fn evaluates_windows() {
             "window nightly has been open",
         ),
         ("one twice", limit(with_runs(case(OPEN), &[("worker1", here), ("worker1", here)]), 2), Pass, Passed, "window"),
+        ("this node twice", limit(with_runs(case(OPEN), &[("worker2", here); 2]), 2), Pass, Passed, "window"),
+        ("another node three times", limit(with_runs(case(OPEN), &[("worker1", here); 3]), 2), Pass, Passed, "window"),
+        (
+            "this node three times",
+            limit(with_runs(case(OPEN), &[("worker2", here); 3]), 2),
+            Block,
+            WindowTried,
+            "worker2 was already maintained 3 times in window nightly-2026-11-29",
+        ),
         (
             "two nodes started",
             limit(with_runs(case(OPEN), &[("worker3", here), ("worker1", here)]), 2),
