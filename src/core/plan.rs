@@ -102,9 +102,9 @@ pub(crate) use persist::finding_of;
 pub use persist::record_of;
 pub use placement::{LeaderPlacement, declines_lease};
 pub(crate) use queue::{QueueKey, queue_key};
-pub use reads::{ReadPolicy, commit_facts};
+pub use reads::{ReadPolicy, commit_facts, is_ready_for_action};
 pub use required::{RequiredFacts, required_drain_facts, required_facts};
-pub use waits::{TurnWait, blocker_sources, is_still_blocked, turn_sources, turn_wait};
+pub use waits::{TurnWait, blocker_sources, is_still_blocked, overlap_sources, turn_sources, turn_wait};
 
 use run::{Run, Target};
 

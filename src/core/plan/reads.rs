@@ -10,7 +10,7 @@ use super::run::{POLL_SECONDS, Run};
 use crate::api::record::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Moment, Phase, SourceId, Time, after};
 use crate::config::{RunSettings, Settings};
-use crate::facts::spec_of;
+use crate::facts::{Facts, spec_of};
 
 /// Seconds between the steps of a soak, while every gate passes and the run waits for a sweep or for its end.
 const SOAK_POLL_SECONDS: i64 = 15;
@@ -38,7 +38,7 @@ const LASTING: &[SourceId] = &[
 /// A part of a run whose steps may use the same reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Stage {
-    /// From the request to the end of the drain. A start ends the use of all earlier reads.
+    /// From the request to the end of the drain.
     Preparing,
     /// The node is down, and no gate is evaluated.
     Returning,
@@ -118,6 +118,12 @@ pub fn commit_facts(record: &Maintenance, settings: &Settings) -> Option<Require
     let mut returning = record.clone();
     returning.status = Some(MaintenanceStatus { phase: Phase::Returning.into(), ..status.clone() });
     Some(required_facts(&returning, settings, None))
+}
+
+/// Whether the node is still cordoned and on the boot that the action is meant for. The gate check before an action can
+/// take seconds, so the Node is read once more after it.
+pub fn is_ready_for_action(facts: &Facts, name: &str, boot_id: &str) -> bool {
+    facts.nodes.good().any(|node| node.metadata.name == name && node.boot_id == boot_id && node.unschedulable)
 }
 
 impl Run<'_> {

@@ -51,6 +51,11 @@ pub fn turn_sources() -> BTreeSet<SourceId> {
     TURN_GATES.into_iter().filter_map(gates::spec_of).flat_map(|gate| gate.reads_at(Moment::Start)).collect()
 }
 
+/// The sources that decide whether runs may overlap. Each start ends the use of their earlier reads.
+pub fn overlap_sources() -> BTreeSet<SourceId> {
+    turn_sources().into_iter().chain(crate::fleet::READS).collect()
+}
+
 /// Why a pending request cannot start whatever its other gates say: too many nodes are unavailable, or another request
 /// is ahead. `None` if it may be its turn.
 pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {

@@ -98,6 +98,9 @@ impl PodWatch {
     }
 
     fn handle_event(&self, event: Option<WatchEvent>, triggers: &RequeueTriggers) {
+        if let Some(pod) = event.as_ref().filter(|pod| pod.finished) {
+            triggers.on_pod_finished(&pod.name);
+        }
         self.states.send_if_modified(|states| {
             let Some(WatchEvent { uid, gone: went, revision: (_, deleting), .. }) = event else {
                 let some = !states.is_empty();

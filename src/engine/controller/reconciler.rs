@@ -86,7 +86,7 @@ pub struct Reconciler<O, F, R> {
     pub(super) is_pending: bool,
     /// What the run waits for, while checks replace its steps.
     pub(super) waiting: Option<Waiting>,
-    /// The start lock, between adding the finalizer and the start.
+    /// The permit for the next reconcile, such as the start lock between adding the finalizer and the start.
     pub(super) permit: Option<Permit>,
     /// The run's pending notifications.
     pub outbox: Outbox,
@@ -246,7 +246,13 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         }
         self.is_pending = record.phase() == Phase::Pending;
         if self.is_pending && permit.is_none() {
-            permit = Some(Box::pin(self.admit(&record)).await);
+            let granted = Box::pin(self.admit(&record)).await;
+            if granted.was_delayed {
+                // Start again, so that one step also covers the changes during the wait.
+                self.permit = Some(granted);
+                return Requeue::WaitUntil(self.clock.now());
+            }
+            permit = Some(granted);
         }
         let may_start = permit.as_ref().is_some_and(|permit| permit.may_start);
         if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&record)) {
@@ -298,11 +304,14 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         Requeue::WaitUntil(step.wake_at)
     }
 
-    /// Checks that the resourceVersion is unchanged. The final gate check can be slow and may write no status, so a
-    /// concurrent cancel would not cause a 409.
-    async fn is_unchanged(&self, record: &Maintenance) -> bool {
-        let read = self.ports.records.get(&self.name).await;
+    /// Reads the Maintenance and the Node again. The final gate check can be slow and may write no status, so no 409
+    /// would reveal a cancel, an uncordon or a reboot during it.
+    async fn may_act(&self, record: &Maintenance, node: &str, boot_id: &str) -> bool {
+        let target = wanted(RequiredFacts { sources: [SourceId::Nodes].into(), node: node.to_owned() });
+        let (read, facts) =
+            tokio::join!(self.ports.records.get(&self.name), self.ports.observe.observe_around(&target));
         matches!(read, Ok(Some(now)) if now.metadata.resource_version == record.metadata.resource_version)
+            && plan::is_ready_for_action(&facts, node, boot_id)
     }
 
     /// Whether a deleted Maintenance has undelivered notifications, which removing the finalizer would lose.
@@ -347,8 +356,13 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 self.hook_calls.submit(&self.settings, record, attempt);
                 continue;
             }
-            if matches!(effect, Effect::CreateActionPod { .. }) && !self.is_unchanged(record).await {
+            if let Effect::CreateActionPod { node, boot_id, .. } = effect
+                && !self.may_act(record, node, boot_id).await
+            {
                 return Some(Requeue::Retry);
+            }
+            if let Effect::CreatePreflightPod { name, .. } = effect {
+                self.triggers.wait_for_pod(name);
             }
             let result = self.ports.fenced.perform(&self.guard, record, effect).await;
             self.reads.on_effect(effect, &self.turns);

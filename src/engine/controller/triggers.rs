@@ -44,6 +44,8 @@ struct State {
     opened: BTreeSet<String>,
     /// The last known generation and deletion state of each budget.
     budgets: BTreeMap<String, (i64, bool)>,
+    /// The name of the run's own pod whose end it waits for.
+    own_pod: Option<String>,
 }
 
 impl RequeueTriggers {
@@ -109,6 +111,20 @@ impl RequeueTriggers {
         }
     }
 
+    /// Triggers a full refresh once the pod of this name has finished.
+    pub(super) fn wait_for_pod(&self, name: &str) {
+        self.lock().own_pod = Some(name.to_owned());
+    }
+
+    /// Handles a pod on the node that has succeeded or failed. `pod` is `namespace/name`.
+    pub(super) fn on_pod_finished(&self, pod: &str) {
+        let mut state = self.lock();
+        if state.own_pod.take_if(|name| pod.rsplit('/').next() == Some(name.as_str())).is_some() {
+            state.needs_full_refresh = true;
+            self.trigger();
+        }
+    }
+
     /// Handles a change to a budget.
     pub(super) fn on_budget_changed(&self, changed: &WatchEvent) {
         let WatchEvent { name, gone, revision, allows, .. } = changed;
@@ -168,6 +184,7 @@ mod tests {
             gone,
             revision: (generation, false),
             allows,
+            finished: false,
             annotations: BTreeMap::new(),
             node: NodeState::default(),
             slice: None,
@@ -180,6 +197,18 @@ mod tests {
 
     fn pending_refresh(triggers: &RequeueTriggers) -> Option<Refresh> {
         triggers.triggered().now_or_never()
+    }
+
+    #[test]
+    fn end_of_the_awaited_pod_triggers_one_refresh() {
+        let triggers = RequeueTriggers::default();
+        triggers.wait_for_pod("preflight");
+        triggers.on_pod_finished("default/other");
+        assert_eq!(pending_refresh(&triggers), None);
+        triggers.on_pod_finished("maint-actions/preflight");
+        assert_eq!(pending_refresh(&triggers), Some(Refresh::Full));
+        triggers.on_pod_finished("maint-actions/preflight");
+        assert_eq!(pending_refresh(&triggers), None);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use std::time::Duration;
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::facts::Facts;
+use maint_core::plan;
 use tokio::sync::{Mutex, Notify};
 
 use crate::observe::{Mark, SharedReads};
@@ -81,8 +82,8 @@ impl Turns {
     pub(super) fn on_write(&self, record: &Maintenance, status: &MaintenanceStatus, has_turn: bool) {
         let (from, Ok(to)) = (record.phase(), status.phase.get()) else { return };
         if from == Phase::Pending && to.is_in_flight() {
-            // No later start, and no run that counts this one, rests on a read from before it.
-            self.reads.invalidate_all();
+            // No later start, and no run that counts this one, rests on a view of the runs from before it.
+            plan::overlap_sources().into_iter().for_each(|source| self.reads.invalidate(source));
             self.announce(|_| {});
         } else if from != to && (to.is_terminal() || to == Phase::Held) {
             self.on_end();

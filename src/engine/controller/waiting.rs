@@ -63,6 +63,8 @@ pub(super) struct Permit {
     /// Whether the request's place in the order is settled, so that it keeps the lock while it adds its finalizer.
     /// Other requests that become unblocked together must first see each other's status.
     pub(super) is_next: bool,
+    /// Whether the request waited for this permit, so that what it read before is outdated.
+    pub(super) was_delayed: bool,
     wait: Option<TurnWait>,
 }
 
@@ -70,7 +72,11 @@ impl Permit {
     fn to_start(guard: OwnedMutexGuard<Option<Snapshot>>, wait: Option<TurnWait>, is_next: bool) -> Self {
         let start = Some(guard);
         mutant!(StartsOnOneView => let start = start.filter(|_| false));
-        Self { _start: start, _background: None, may_start: true, is_next, wait }
+        Self { _start: start, _background: None, may_start: true, is_next, was_delayed: false, wait }
+    }
+
+    const fn to_update(guard: OwnedMutexGuard<()>, wait: Option<TurnWait>) -> Self {
+        Self { _start: None, _background: Some(guard), may_start: false, is_next: false, was_delayed: false, wait }
     }
 }
 
@@ -111,17 +117,24 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     /// Waits for the permission to evaluate a pending request. Only one with a finalizer can start.
     pub(super) async fn admit(&mut self, record: &Maintenance) -> Permit {
         let has_finalizer = record.metadata.finalizers.iter().flatten().any(|one| one == plan::FINALIZER);
+        let mut was_delayed = false;
         loop {
             let (start, wait) = self.check_turn(record, START_AGE).await;
             if wait.is_none() || has_finalizer {
-                return Permit::to_start(start, wait, record.spec.trigger == Trigger::Manual);
+                // A request that had to wait for its turn has seen the others.
+                let is_next = was_delayed || record.spec.trigger == Trigger::Manual;
+                return Permit { was_delayed, ..Permit::to_start(start, wait, is_next) };
             }
             drop(start);
+            if let Ok(guard) = Arc::clone(&self.turns.background).try_lock_owned() {
+                return Permit { was_delayed, ..Permit::to_update(guard, wait) };
+            }
+            was_delayed = true;
             let seen = self.seen.any;
             tokio::select! {
                 biased;
                 guard = Arc::clone(&self.turns.background).lock_owned() => {
-                    return Permit { _start: None, _background: Some(guard), may_start: false, is_next: false, wait };
+                    return Permit { was_delayed, ..Permit::to_update(guard, wait) };
                 }
                 () = self.turns.wait_for(move |now: &Changes| now.any != seen) => {}
             }

@@ -48,6 +48,8 @@ pub struct WatchEvent {
     pub revision: (i64, bool),
     /// Whether the object is a budget that currently allows a disruption (`status.disruptionsAllowed`).
     pub allows: bool,
+    /// Whether the object is a pod that has succeeded or failed.
+    pub finished: bool,
     /// The annotations, except kubectl's copies of entire objects.
     pub annotations: BTreeMap<String, String>,
     /// For a Node, the fields that a run waits for. Meaningless for other kinds.
@@ -254,6 +256,7 @@ impl WatchEvent {
         let deleting = metadata.get("deletionTimestamp").is_some_and(|at| !at.is_null());
         let allowed = object.pointer("/status/disruptionsAllowed").and_then(Value::as_i64);
         let allows = allowed.is_some_and(|allowed| allowed > 0);
+        let finished = matches!(object.pointer("/status/phase").and_then(Value::as_str), Some("Succeeded" | "Failed"));
         let annotations = metadata.get("annotations").and_then(Value::as_object).into_iter().flatten();
         let annotations = annotations
             .filter(|(key, _)| !key.starts_with("kubectl.kubernetes.io/"))
@@ -266,7 +269,7 @@ impl WatchEvent {
         let uid = metadata.get("uid").and_then(Value::as_str).unwrap_or_default().to_owned();
         let is_slice = object.get("kind").and_then(Value::as_str) == Some(EndpointSlice::SPEC.kind);
         let (node, slice) = (NodeState::of(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
-        Some(Self { name, uid, gone, revision: (generation, deleting), allows, annotations, node, slice })
+        Some(Self { name, uid, gone, revision: (generation, deleting), allows, finished, annotations, node, slice })
     }
 }
 

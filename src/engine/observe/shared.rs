@@ -45,9 +45,7 @@ pub struct SharedReads(Mutex<State>);
 #[derive(Default)]
 struct State {
     last_mark: Mark,
-    /// No read from before this mark is used.
-    floor: Mark,
-    /// The same for single sources.
+    /// No read of a source from before its mark is used.
     floors: BTreeMap<SourceId, Mark>,
     slots: BTreeMap<Key, Slot>,
     /// The sources whose last list showed that their kind is not installed.
@@ -71,12 +69,6 @@ impl SharedReads {
     /// Marks the present.
     pub fn mark(&self) -> Mark {
         self.state().mark()
-    }
-
-    /// Ends the use of all reads that have started so far.
-    pub fn invalidate_all(&self) {
-        let mut state = self.state();
-        state.floor = state.mark();
     }
 
     /// Ends the use of the reads of one source that have started so far.
@@ -164,7 +156,7 @@ impl<'a> Sharing<'a> {
         let asked_at = self.clock.instant();
         let (slot, floor) = {
             let mut state = self.reads.state();
-            let floor = state.floor.max(state.floors.get(&source).copied().unwrap_or_default());
+            let floor = state.floors.get(&source).copied().unwrap_or_default();
             (Arc::clone(state.slots.entry(key).or_default()), floor)
         };
         let mut newest = slot.lock().await;

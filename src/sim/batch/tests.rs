@@ -31,6 +31,7 @@ const CORPUS: &[(Family, u64, &str)] = &[
     (Family::Plain, 8102, "the checker did not allow a hold to keep the cordon of a cancelled run"),
     (Family::Drains, 6417, "alternating failures reset the eviction backoff"),
     (Family::Drains, 2004, "the simulation ended while a deleted preflight pod was terminating"),
+    (Family::Drains, 15_322, "an action pod was created for a node that had rebooted during the last gate check"),
     (Family::Kured, 90, "the simulation did not settle"),
     (Family::Kured, 514, "a cordon retained for a hold was not reported"),
     (Family::Kured, 1564, "kured dropped maint's marker from its lock list, and maint's entries remained"),

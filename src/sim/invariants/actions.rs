@@ -1,9 +1,11 @@
 //! Invariants on what must be verified and persisted before an action, and on maint's writes to kured's lock.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::views::{self, KURED_LOCK, actions, changes, holders, in_flight, locks};
+use super::views::{self, KURED_LOCK, MAX_NODE_STATE_AGE, actions, changes, holders, in_flight, locks};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
@@ -84,17 +86,30 @@ fn missing_intent(objects: &Objects, step: &Step, node: &str) -> Option<String> 
     (!queued).then(|| "no notification was queued".to_owned())
 }
 
-/// `no-second-reboot`: the boot IDs of the action, the node and the intent must match.
+/// `no-second-reboot`: the boot IDs of the action, the node and the intent must match. The exception is a node
+/// that reports a new boot while its first action pod is being created. That pod expects the old boot and does nothing.
 pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
+    let mut booted_at: BTreeMap<String, Timestamp> = BTreeMap::new();
+    let mut acted_on: BTreeSet<(String, String)> = BTreeSet::new();
     history.replay(|objects, step| {
         if !rules.is_by_maint(step) {
+            let booted = changes(step, "", "nodes").filter(|change| {
+                change.before.as_deref().map(views::boot_id) != change.after.as_deref().map(views::boot_id)
+            });
+            booted_at.extend(booted.map(|change| (change.key.name.clone(), step.at)));
             return;
         }
         for act in actions(objects, step) {
             let current = views::node(objects, &act.node).map_or("", views::boot_id);
             let intent =
                 views::record_of(objects, &act.node).map_or("", |record| object::text(record, "/status/intent/bootId"));
+            let is_first = acted_on.insert((act.node.clone(), intent.to_owned()));
+            let just_booted =
+                booted_at.get(&act.node).is_some_and(|at| step.sent.duration_since(*at) <= MAX_NODE_STATE_AGE);
+            if is_first && just_booted && !intent.is_empty() && act.expected.as_deref() == Some(intent) {
+                continue;
+            }
             let mut bad = |why: String| {
                 let what = format!("node {}: {why}", act.node);
                 found.push(Violation { invariant: "no-second-reboot", step: step.number, what });
@@ -243,6 +258,19 @@ pub(super) mod tests {
             history.intend("n1");
             history.act("n1", "boot-n1");
             history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.act("n1", "boot-n1");
+        }),
+        ("the node boots while the request is sent", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.act("n1", "boot-n1");
+        }),
+        ("the node booted before", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.wait(2);
             history.act("n1", "boot-n1");
         }),
         ("twice with the new boot ID", true, |history| {

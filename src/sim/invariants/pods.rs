@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde_json::Value;
 
-use super::views::{self, changes, is_cordoned, is_eviction};
+use super::views::{self, MAX_NODE_STATE_AGE, changes, is_cordoned, is_eviction};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
@@ -41,10 +41,6 @@ fn budgets<'a>(objects: &'a Objects, pod: &'a Value) -> impl Iterator<Item = (&'
             (object::name(budget), unready || (observed && number("/status/disruptionsAllowed") > 0))
         })
 }
-
-/// The maximum age of the node state on which an eviction is based. An eviction cannot have a precondition on the node,
-/// so an uncordon just before it cannot stop it. The age is measured when the request is sent.
-const MAX_NODE_STATE_AGE: SignedDuration = SignedDuration::from_secs(1);
 
 /// Whether maint has cordoned the node.
 fn is_cordoned_by_maint(node: &Value) -> bool {

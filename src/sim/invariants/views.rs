@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jiff::SignedDuration;
 use serde_json::Value;
 
 use super::Objects;
@@ -13,6 +14,10 @@ use crate::trace::Step;
 pub const OWNER: &str = "maint.dev/owner";
 pub const HOLD: &str = "maint.dev/hold";
 pub const KURED_LOCK: &str = "weave.works/kured-node-lock";
+
+/// The maximum age of the node state on which an eviction or an action pod is based. Neither request can have a
+/// precondition on the node, so a change just before it cannot stop it. The age is measured when the request is sent.
+pub const MAX_NODE_STATE_AGE: SignedDuration = SignedDuration::from_secs(1);
 
 /// All objects of a resource.
 pub fn all<'a>(

@@ -10,7 +10,7 @@ use crate::controller::watch::{NodeState, WatchEvent, WatchEvents, WatchTarget, 
 use crate::execute::{StateWrite, WriteError};
 use crate::runtime::Clock;
 
-/// The default of `parallel_evictions`.
+/// The value of `parallel_evictions` in these tests.
 const IN_FLIGHT: usize = 16;
 
 /// A fake API server. The pod name encodes the response and its delay in milliseconds. "hang" never gets a response.
@@ -106,6 +106,7 @@ impl Watches for Script {
                     gone,
                     revision: (0, deleting),
                     allows: false,
+                    finished: false,
                     annotations,
                     node: NodeState::default(),
                     slice: None,

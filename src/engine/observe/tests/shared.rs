@@ -41,7 +41,12 @@ async fn a_read_is_reused_only_if_it_is_new_enough() {
         ("lasting, but too old", 20_001, |_| Freshness { lasting: &[JOBS], ..recent() }, 2),
         ("needed for this step", 0, |_| Freshness { fresh: [JOBS].into(), ..recent() }, 2),
         ("before the stage, at the same instant", 0, |reads| Freshness { since: reads.mark(), ..recent() }, 2),
-        ("before a start", 0, |reads| (reads.invalidate_all(), Freshness { lasting: &[JOBS], ..recent() }).1, 2),
+        (
+            "lasting, before a write",
+            0,
+            |reads| (reads.invalidate(JOBS), Freshness { lasting: &[JOBS], ..recent() }).1,
+            2,
+        ),
         ("before a write to it", 0, |reads| (reads.invalidate(JOBS), recent()).1, 2),
         ("before a write to another source", 0, |reads| (reads.invalidate(SourceId::Nodes), recent()).1, 1),
     ];

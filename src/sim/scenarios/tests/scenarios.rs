@@ -166,16 +166,20 @@ fn dns_gap_between_polls_is_in_the_final_notification() {
     }
 }
 
+/// Starts a run and returns while its last gate check before the action is in progress.
+async fn until_final_check(sim: &Simulation) {
+    Person::new(sim, "person").request("reboot", "pod", false).await;
+    sim.until_phase(&["Draining"]).await;
+    // A hanging API server on the target blocks nothing, but makes each refresh take seconds.
+    sim.cluster.cut(0, Cut::Hang);
+    sim.until(|sim| sim.record().and_then(|record| record.status?.intent).is_some()).await;
+    sleep(Duration::from_secs(3)).await;
+}
+
 #[test]
 fn cancel_during_the_final_check_is_handled() {
     async fn script(sim: &Simulation) {
-        let person = Person::new(sim, "person");
-        person.request("reboot", "pod", false).await;
-        sim.until_phase(&["Draining"]).await;
-        // A hanging API server on the target blocks nothing, but makes each refresh take seconds.
-        sim.cluster.cut(0, Cut::Hang);
-        sim.until(|sim| sim.record().and_then(|record| record.status?.intent).is_some()).await;
-        sleep(Duration::from_secs(3)).await;
+        until_final_check(sim).await;
         let key = ObjectKey::new("maint.dev", "maintenances", "", RECORD);
         sim.with(|_, inner, now| {
             inner.store.edit(&key, |record| record["spec"]["cancel"] = serde_json::json!({"by": "person", "at": now}))
@@ -185,4 +189,22 @@ fn cancel_during_the_final_check_is_handled() {
     let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
     let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
     assert_eq!((result.end.phase.as_str(), result.end.boots), ("Cancelled", 0), "{}", result.details());
+}
+
+#[test]
+fn node_that_changes_during_the_final_check_gets_no_action_pod() {
+    async fn script(sim: &Simulation, change: fn(&mut Value)) {
+        until_final_check(sim).await;
+        sim.with(|_, inner, _| assert!(inner.store.edit(&ObjectKey::node("n1"), change)));
+        sim.cluster.cut(0, Cut::No);
+    }
+    let cases: [(scenario::Script, &str); 2] = [
+        (|sim| Box::pin(script(sim, |node| node["spec"]["unschedulable"] = Value::Null)), "uncordoned the node"),
+        (|sim| Box::pin(script(sim, |node| node["status"]["nodeInfo"]["bootID"] = "new".into())), "outside maint"),
+    ];
+    for (script, note) in cases {
+        let result = run_scenario(&Scenario { script, ..scenario::SUCCESS }, &Plan { seed: 1, ..Plan::default() });
+        let details = result.details();
+        assert!(details.contains(note) && !details.contains("the action pod was created"), "{details}");
+    }
 }
