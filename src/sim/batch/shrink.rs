@@ -1,6 +1,7 @@
 //! Shrinks a failing simulation by removing one fault kind at a time while the same rule still fails.
 
 use super::{Outcome, SimulationCase, simulate};
+use crate::faults::Family;
 use crate::scenarios::Transport;
 
 /// The maximum number of passes. Removing one fault kind can make another unnecessary.
@@ -15,11 +16,14 @@ pub struct Shrunk {
     pub simulations: u64,
 }
 
-/// Shrinks a failing simulation.
+/// Shrinks a failing simulation. A year is returned unchanged, because each attempt would take minutes.
 ///
 /// # Errors
 /// See [`simulate`].
 pub fn shrink(transport: Transport, bad: &Outcome) -> std::io::Result<Shrunk> {
+    if bad.case.family == Family::Year {
+        return Ok(Shrunk { outcome: bad.clone(), simulations: 0 });
+    }
     shrink_by(bad, |case| simulate(transport, case, true))
 }
 
