@@ -22,12 +22,12 @@ const TARGET_RATIO: f64 = 1.2;
 const ZONES: u16 = 3;
 /// How long a pod takes to terminate.
 const DRAIN_SECONDS: u16 = 5;
-/// How long a node is NotReady.
-const DOWN_SECONDS: u16 = 20;
+/// How long a node is NotReady, as in the benchmark on real nodes.
+const DOWN_SECONDS: u16 = 45;
 /// The time between the two sweeps before the uncordon.
-const SWEEP_SECONDS: u16 = 5;
+const SWEEP_SECONDS: u16 = 10;
 /// How long the cluster must stay healthy after the uncordon.
-const SETTLE_SECONDS: u16 = 10;
+const SETTLE_SECONDS: u16 = 30;
 /// The shortest possible run.
 const WAVE_SECONDS: u16 = DRAIN_SECONDS + DOWN_SECONDS + SWEEP_SECONDS + SETTLE_SECONDS;
 /// The least time for the leader to verify the current boots and create the requests before the window opens.
