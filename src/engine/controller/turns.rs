@@ -83,7 +83,9 @@ impl Turns {
         let (from, Ok(to)) = (record.phase(), status.phase.get()) else { return };
         if from == Phase::Pending && to.is_in_flight() {
             // No later start, and no run that counts this one, rests on a view of the runs from before it.
-            plan::overlap_sources().into_iter().for_each(|source| self.reads.invalidate(source));
+            for source in plan::overlap_sources() {
+                self.reads.invalidate(source);
+            }
             self.announce(|_| {});
         } else if from != to && (to.is_terminal() || to == Phase::Held) {
             self.on_end();
