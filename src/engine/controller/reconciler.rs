@@ -272,6 +272,10 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             // Cancel them now, because the status write comes first and takes time.
             self.evictions.submit(&[], self.clock.instant(), &self.clock);
         }
+        if step.status.phase.get().is_ok_and(Phase::is_committed) {
+            // The node can reboot during the drain. No eviction may take effect after the status says so.
+            self.evictions.wait_until_idle().await;
+        }
         let progress_only = is_progress_only(&record, &step);
         if progress_only {
             self.apply_effects(&record, &step).await;

@@ -26,6 +26,24 @@ fn lost_response_costs_only_seconds() {
     assert!(result.seconds < quick.seconds + 25, "{} {}", result.seconds, quick.seconds);
 }
 
+#[test]
+fn verification_starts_after_the_evictions_in_flight() {
+    async fn script(sim: &Simulation) {
+        Person::new(sim, "person").request("reboot", "pod", false).await;
+        sim.until_phase(&["Draining"]).await;
+        sleep(Duration::from_millis(100)).await;
+        let reboot = |node: &mut Value| node["status"]["nodeInfo"]["bootID"] = "new".into();
+        sim.with(|_, inner, _| assert!(inner.store.edit(&ObjectKey::node("n1"), reboot)));
+    }
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let evictions = Chances::of([(FaultKind::EvictionDelay, 1000)]);
+    let plan = Plan { seed: 1, evictions, chaos: Duration::from_secs(60), ..Plan::default() };
+    let result = run_scenario_with(Transport::Typed, &scenario, &plan);
+    let details = result.details();
+    assert!(result.violations.is_empty(), "{:#?}\n{details}", result.violations);
+    assert!(result.hits.contains_key("on-an-eviction") && details.contains("outside maint"), "{details}");
+}
+
 /// A scenario whose drain only waits, for ten minutes.
 const WAITS: fn() -> Scenario = || Scenario {
     name: "waits",
