@@ -98,6 +98,11 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("an old Lease", |w| *w1(w, Leases) = node_lease("w1", 900)),
     ("in flight", |w| w.of(Maintenances).push(maintenance("Draining"))),
     ("tried", |w| w.of(Maintenances).push(maintenance("Cancelled"))),
+    ("maintained too often", |w| w.of(Maintenances).extend(["a", "b", "c"].map(|name| {
+        let mut run = maintenance("Succeeded");
+        run["metadata"]["name"] = json!(name);
+        run
+    }))),
     ("has the lock", |w| w.named(DaemonSets, "kured")["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#})),
     ("another kured", |w| w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x")),
     ("has all DNS", |w| *w.of(EndpointSlices) = vec![dns_slice(&[dns_endpoint("a", "w1"), dns_endpoint("b", "w1")])]),
