@@ -65,6 +65,8 @@ macro_rules! source_table {
         LonghornAttachments = "longhorn-attachments", longhorn_attachments: longhorn::Attachment, SPEC, Direct, Required;
         /// `backingimages.longhorn.io`. Read only if a volume has a backing image.
         LonghornBackingImages = "longhorn-backing-images", longhorn_backing_images: longhorn::BackingImage, SPEC, FollowUp, Optional;
+        /// `engineimages.longhorn.io`. Read only if a volume does not run the default engine image.
+        LonghornEngineImages = "longhorn-engine-images", longhorn_engine_images: longhorn::EngineImage, SPEC, FollowUp, Optional;
         /// `clusters.postgresql.cnpg.io`.
         CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
         /// CloudNativePG pods on all nodes. Read only if a CloudNativePG cluster exists.

@@ -191,6 +191,30 @@ impl Source for BackingImage {
     }
 }
 
+/// A version of the engine and replica programs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EngineImage {
+    /// Name.
+    pub metadata: MinimalMetadata,
+    /// `spec.image`.
+    pub image: SharedString,
+    /// `status.state`, or empty before the first reconciliation.
+    pub state: SharedString,
+}
+
+impl Source for EngineImage {
+    const SPEC: SourceSpec = spec(SourceId::LonghornEngineImages, "EngineImage", "engineimages");
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let state = root.optional_object("status")?.map(|status| status.shared_str("state")).transpose()?;
+        Ok(Self {
+            metadata: MinimalMetadata::of(root)?,
+            image: root.object("spec")?.shared_str("image")?,
+            state: state.unwrap_or_default(),
+        })
+    }
+}
+
 /// Returns the conditions of these types, ignoring case. All conditions must be valid.
 fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Malformed> {
     let mut all = Condition::list(status)?;

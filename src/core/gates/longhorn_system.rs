@@ -20,7 +20,7 @@
 //!
 //! Source of truth: `longhorn.io/v1beta2` nodes, instancemanagers, volumeattachments, volumes, replicas, engines and
 //! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes and the target's pods;
-//! backingimages and the DaemonSets of engine images.
+//! backingimages, engineimages and the DaemonSets of engine images.
 //!
 //! Scopes: all. The drain checks apply only to strategy drain.
 //!
@@ -60,6 +60,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::LonghornInstanceManagers,
         SourceId::LonghornAttachments,
         SourceId::LonghornBackingImages,
+        SourceId::LonghornEngineImages,
         SourceId::DaemonSets,
         SourceId::DaemonPods,
     ],
@@ -75,8 +76,13 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 /// Sources that only the checks at the start need.
-const AT_START_ONLY: &[SourceId] =
-    &[SourceId::TargetPods, SourceId::LonghornBackingImages, SourceId::DaemonSets, SourceId::DaemonPods];
+const AT_START_ONLY: &[SourceId] = &[
+    SourceId::TargetPods,
+    SourceId::LonghornBackingImages,
+    SourceId::LonghornEngineImages,
+    SourceId::DaemonSets,
+    SourceId::DaemonPods,
+];
 
 /// In order of importance. The first reason that applies supplies the message.
 const REASONS: &[Reason] = &[

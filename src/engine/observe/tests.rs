@@ -234,12 +234,13 @@ async fn every_source_of_the_table_is_read() {
         "namespaceSelector": {"matchLabels": {"policy": "on"}},
         "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}],
     }]});
-    // Backing images are read only for a volume that has one.
+    // Backing images are read only for a volume that has one, and engine images only for one without the default.
     let volume = json!({"metadata": {"name": "v", "namespace": "longhorn-system"},
-        "spec": {"numberOfReplicas": 1, "size": "1", "migrationNodeID": "", "backingImage": "base"},
-        "status": {"state": "detached", "robustness": "unknown", "restoreRequired": false, "expansionRequired": false}});
+        "spec": {"numberOfReplicas": 1, "size": "1", "migrationNodeID": "", "backingImage": "base", "image": "older"},
+        "status": {"state": "attached", "robustness": "healthy", "restoreRequired": false, "expansionRequired": false}});
     let script = Script::default()
         .with("volumes longhorn-system", [page(&[volume], None)])
+        .with("settings longhorn-system", [page(&[setting("default-engine-image")], None)])
         .with("pods -", [page(&[pod], None)])
         .with("validatingwebhookconfigurations -", [page(&[webhooks], None)]);
     let observer = observer(script, FakeServers::default(), env.clock.clone());

@@ -98,6 +98,7 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "configmaps", "", "Cilium's ConfigMap; maint's own ConfigMaps are listed in every run"),
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
     ("list", "backingimages", "", "a Longhorn volume with a backing image"),
+    ("list", "engineimages", "", "a Longhorn volume that does not run the default engine image"),
     ("delete", "maintenances", "", "a retention, which is off by default"),
     ("delete", "maintenancereports", "", "more than twenty clear reports: `power::between_runs`"),
     (

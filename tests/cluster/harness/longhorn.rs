@@ -18,7 +18,7 @@ const LONG_AGO: &str = "2026-01-01T00:00:00Z";
 const SIZE: &str = "10737418240";
 
 /// Plural and kind of each CRD.
-const KINDS: [(&str, &str); 12] = [
+const KINDS: [(&str, &str); 13] = [
     ("volumes", "Volume"),
     ("replicas", "Replica"),
     ("engines", "Engine"),
@@ -31,6 +31,7 @@ const KINDS: [(&str, &str); 12] = [
     ("systembackups", "SystemBackup"),
     ("systemrestores", "SystemRestore"),
     ("backingimages", "BackingImage"),
+    ("engineimages", "EngineImage"),
 ];
 
 const SETTINGS: [(&str, &str); 10] = [

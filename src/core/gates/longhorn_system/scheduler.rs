@@ -196,12 +196,28 @@ impl<'s, 'a> Scheduler<'s, 'a> {
 
     /// An engine image counts as deployed on the nodes on which its DaemonSet has a Ready pod (`syncNodeDeploymentMap`).
     fn check_engine_image(&self, volume: &Volume, node: &str) -> Result<(), Obstacle> {
+        self.check_engine_image_state(volume)?;
         let mut images = self.system.incomplete_images.iter();
         let Some((set, _)) = images.find(|(set, ready)| runs_engine_image(volume, set) && !ready.contains(node)) else {
             return Ok(());
         };
         let object = format!("DaemonSet {}", set.metadata.full_name());
         Err(obstacle(object, format!("the engine image on {node}"), "not Ready", "Ready"))
+    }
+
+    /// In any other state, an engine image counts as deployed nowhere (`CheckEngineImageReadiness`).
+    fn check_engine_image_state(&self, volume: &Volume) -> Result<(), Obstacle> {
+        let (object, state) = match self.system.other_images.get(volume.image.as_str()) {
+            Some(_) if volume.data_engine == "v2" => return Ok(()),
+            Some(Some(image)) => (image.metadata.full_name(), image.state.as_str()),
+            Some(None) => (volume.image.as_str().to_owned(), ""),
+            None => return Ok(()),
+        };
+        if matches!(state, "deployed" | "deploying") {
+            return Ok(());
+        }
+        let state = if state.is_empty() { "missing" } else { state };
+        Err(obstacle(format!("EngineImage {object}"), "status.state", state, "deployed"))
     }
 
     /// A new instance manager pod gets the current node selector, even if the running pod has an older one.

@@ -7,11 +7,11 @@ use jiff::Timestamp;
 use super::super::support::longhorn_settings::LonghornSettings;
 use super::super::support::nodes::others;
 use super::super::support::reading::require_readable;
-use super::super::support::storage::{List, NodeIndex, is_engine_image, required};
+use super::super::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
 use super::super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
-use crate::facts::longhorn::{Attachment, BackingImage, Engine, InstanceManager, Node, Replica, Volume};
-use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, TriState};
+use crate::facts::longhorn::{Attachment, BackingImage, Engine, EngineImage, InstanceManager, Node, Replica, Volume};
+use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, Source, TriState};
 
 /// A problem that the gate found.
 #[derive(Debug)]
@@ -72,6 +72,9 @@ pub(super) struct System<'a> {
     pub settings: LonghornSettings<'a>,
     /// The engine images that some node lacks, each with the nodes that have it. Read only at the start.
     pub incomplete_images: Vec<(&'a DaemonSet, BTreeSet<&'a str>)>,
+    /// The objects of the engine images other than the default one. `None` if an image has no object. Read only at the
+    /// start.
+    pub other_images: BTreeMap<&'a str, Option<&'a EngineImage>>,
     backing_images: Vec<&'a BackingImage>,
     /// By volume, like `replicas`.
     attachments: Groups<'a, Attachment>,
@@ -110,6 +113,7 @@ impl<'a> System<'a> {
             managers: or_empty(None),
             settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(draft, input) },
             incomplete_images: Vec::new(),
+            other_images: BTreeMap::new(),
             backing_images: Vec::new(),
             attachments: Groups::none(),
             volumes: BTreeMap::new(),
@@ -147,8 +151,11 @@ impl<'a> System<'a> {
             system.budgets = budgets(draft, input);
             system.incomplete_images = incomplete_images(draft, input);
             if system.volumes.values().any(|volume| !volume.backing_image.is_empty()) {
-                system.backing_images = backing_images(draft, input);
+                let (source, images) = (SourceId::LonghornBackingImages, &facts.longhorn_backing_images);
+                system.backing_images =
+                    optional(draft, source, images, "the tags of backing images").unwrap_or_default();
             }
+            system.other_images = other_images(draft, input);
         }
         if input.moment == Moment::Start && input.strategy == Strategy::Drain {
             let pods = or_empty(required(draft, SourceId::TargetPods, &facts.target_pods, "the node is drained")).items;
@@ -290,17 +297,33 @@ fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec
     sets.into_iter().map(with_nodes).collect()
 }
 
-fn backing_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a BackingImage> {
-    let source = SourceId::LonghornBackingImages;
-    match draft.read(source, &input.facts.longhorn_backing_images) {
-        Read::Known(images) => return images,
+fn other_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> BTreeMap<&'a str, Option<&'a EngineImage>> {
+    let (used, listed) = (other_engine_images(input.facts), &input.facts.longhorn_engine_images);
+    if used.is_empty() {
+        return BTreeMap::new();
+    }
+    let objects = optional(draft, SourceId::LonghornEngineImages, listed, "the states of older engine images");
+    // A malformed object could be that of any image.
+    let Some(objects) = objects.filter(|_| unreadable(listed).is_empty()) else { return BTreeMap::new() };
+    used.into_iter().map(|image| (image, objects.iter().copied().find(|one| one.image == image))).collect()
+}
+
+/// Reads a list that a dump may lack. In that case, the draft says `what` was not evaluated.
+fn optional<'a, T: Source>(
+    draft: &mut Draft<'a>,
+    source: SourceId,
+    listed: &'a Listed<T>,
+    what: &str,
+) -> Option<Vec<&'a T>> {
+    match draft.read(source, listed) {
+        Read::Known(items) => return Some(items),
         Read::Unreadable | Read::Absent => {}
         Read::NotQueried => {
-            let message = "the tags of backing images were not evaluated: the input contains no BackingImages";
+            let message = format!("{what} were not evaluated: the input contains no {}s", T::SPEC.kind);
             draft.warn(Reason::NotAsked, message, Evidence::new(source.as_str(), "read", "not queried", "a list"));
         }
     }
-    Vec::new()
+    None
 }
 
 /// Describes a condition that should be True, such as `False (KubernetesNodeNotReady)` or `missing`. Returns `None` if

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use super::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Pod, PodSelector, Resources};
@@ -46,6 +47,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             webhooks().filter(|one| one.affects_drain()).map(|one| (one.namespace.clone(), String::new())).collect()
         }
         SourceId::LonghornBackingImages if facts.longhorn_volumes.good().any(|one| !one.backing_image.is_empty()) => {
+            BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
+        }
+        SourceId::LonghornEngineImages if !other_engine_images(facts).is_empty() => {
             BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
         }
         SourceId::WebhookEndpoints => {

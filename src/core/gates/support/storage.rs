@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::longhorn::Volume;
-use crate::facts::{DaemonSet, Item, Listed, Node, Pod, TriState};
+use crate::facts::{DaemonSet, Facts, Item, Listed, Node, Pod, TriState};
 use crate::gates::{Draft, GateInput, Read};
 
 /// Reads a list that must exist. Returns `None` after recording an unknown in the draft.
@@ -115,6 +115,15 @@ pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evi
 /// Whether a DaemonSet deploys one of Longhorn's engine images to the nodes.
 pub(crate) fn is_engine_image(set: &DaemonSet) -> bool {
     set.metadata.name.starts_with("engine-image-ei-")
+}
+
+/// The engine images of attached volumes, except the default one, which each release of Longhorn deploys and supports.
+pub(crate) fn other_engine_images(facts: &Facts) -> BTreeSet<&str> {
+    let Some(default) = facts.longhorn_settings.good().find(|one| one.metadata.name == "default-engine-image") else {
+        return BTreeSet::new();
+    };
+    let volumes = facts.longhorn_volumes.good().filter(|one| one.state == "attached" && one.data_engine != "v2");
+    volumes.map(|one| one.image.as_str()).filter(|image| !image.is_empty() && *image != default.value).collect()
 }
 
 /// Whether the engine and replicas of a volume need the image of this DaemonSet on their nodes. Data engine v2 needs

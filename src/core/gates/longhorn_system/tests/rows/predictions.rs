@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::config::Settings;
+use crate::facts::Observation;
 use crate::gates::support::drain::testing::{daemon, daemon_set, pod};
 use crate::gates::testing::longhorn::instance_manager_budget;
 
@@ -49,6 +50,14 @@ fn engine_image(world: &mut World, lacking: &str) {
     }
     volume(world, "pvc-a")["spec"]["image"] = json!("agent:1");
 }
+/// Makes `pvc-a` run an older engine image. `states` has the state of its object, if there is one.
+fn older_image(world: &mut World, states: &[Value]) {
+    setting(world, "default-engine-image", "engine:2");
+    volume(world, "pvc-a")["spec"]["image"] = json!("engine:1");
+    let object =
+        |state| json!({"metadata": {"name": "ei-1"}, "spec": {"image": "engine:1"}, "status": {"state": state}});
+    world.of(SourceId::LonghornEngineImages).extend(states.iter().map(object));
+}
 fn backing_image(world: &mut World, spec: &Value) {
     volume(world, "pvc-a")["spec"]["backingImage"] = json!("os");
     world.of(SourceId::LonghornBackingImages).push(json!({"metadata": {"name": "os"}, "spec": spec}));
@@ -84,6 +93,13 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
     ("the target lacks the engine image", |w| engine_image(w, "worker2"), start, BLOCK, STUCK, "the engine image on worker2"),
     ("another node lacks it", |w| engine_image(w, "worker3"), start, PASS, PASSED, DRAINABLE),
     ("no volume uses it", |w| { engine_image(w, "worker2"); volume(w, "pvc-a")["spec"]["image"] = json!("agent:2"); }, start, PASS, PASSED, DRAINABLE),
+    ("an older engine image", |w| older_image(w, &[json!("deployed")]), start, PASS, PASSED, DRAINABLE),
+    ("it is being deployed to a new node", |w| older_image(w, &[json!("deploying")]), start, PASS, PASSED, DRAINABLE),
+    ("it is incompatible", |w| older_image(w, &[json!("incompatible")]), start, BLOCK, STUCK, "ei-1 is incompatible, expected deployed"),
+    ("it has no object", |w| older_image(w, &[]), start, BLOCK, STUCK, "status.state of EngineImage engine:1 is missing"),
+    ("its object is malformed", |w| older_image(w, &[json!(1)]), start, UNKNOWN, Reason::ObservationMalformed, "status.state"),
+    ("data engine v2 needs none", |w| { older_image(w, &[]); volume(w, "pvc-a")["spec"]["dataEngine"] = json!("v2"); }, start, PASS, PASSED, DRAINABLE),
+    ("a dump lacks the objects", |w| older_image(w, &[]), |c| c.facts.longhorn_engine_images = Observation::NotAsked, WARN, Reason::NotAsked, "the input contains no EngineImages"),
     ("matching tags", |w| { volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]); disk(w, "worker2")["tags"] = json!(["a", "ssd"]); }, start, PASS, PASSED, DRAINABLE),
     ("tags that need a selector", |w| { setting(w, "allow-empty-node-selector-volume", "false"); member(w, "worker2")["spec"]["tags"] = json!(["ssd"]); }, start, BLOCK, STUCK, "allow-empty-node-selector-volume"),
     ("the instance manager cannot return", |w| setting(w, "system-managed-components-node-selector", "storage:yes"), start, BLOCK, STUCK, "labels that worker2 has"),
