@@ -26,6 +26,7 @@ use maint_core::api::names;
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::drain::{Eviction, EvictionResponse};
+use maint_core::mutant;
 use maint_core::plan::{Effect, FINALIZER};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -168,6 +169,7 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::CreateActionPod { name, node, boot_id } => {
+                mutant!(ActsOnAnyBoot => let boot_id = "");
                 let pod = action_pod::manifest(&self.settings, action_pod::RUN, name, node, boot_id);
                 self.create_pod(guard, &self.settings.action.pod.namespace, pod).await
             }

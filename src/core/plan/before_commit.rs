@@ -214,7 +214,6 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
         return;
     }
     let boot_id = node.boot_id.clone();
-    mutant!(ActsOnAnyBoot => let boot_id = String::new());
     run.emit(Effect::CreateActionPod { name: run.action_pod_name(), node: run.node_name().to_owned(), boot_id });
     run.requeue_in(FAST_POLL_SECONDS);
 }

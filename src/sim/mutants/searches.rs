@@ -27,7 +27,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::OverridesAll, Plain("waived"), 1),
     search(Mutant::CountsTerminating, Plain("dns-ends"), 1),
     search(Mutant::DrainsItsOwnNode, Plain("leader-on-target"), 1),
-    search(Mutant::IgnoresReplacements, Sweep(Family::Plain), 1),
+    search(Mutant::IgnoresReplacements, Sweep(Family::Plain), 18),
     search(Mutant::IgnoresBlackouts, Year(ThreeNodes, 3, 3), 1),
     search(Mutant::IgnoresBreaker, Year(ThreeNodes, 1, 3), 1),
     search(Mutant::IgnoresApproval, Year(ThreeNodes, 6, 6), 1),
@@ -72,7 +72,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::KeepsLock, Kured("drain-fails"), 1),
     search(Mutant::IgnoresRequests, Kured("in-order"), 1),
     // Leadership.
-    search(Mutant::TakesAnyLease, Plain("drain"), 1),
+    search(Mutant::TakesAnyLease, Slow("drain"), 1),
     search(Mutant::NeverTakesOver, Crash("drain"), 6),
     // Reporting.
     search(Mutant::SkipsOutbox, Plain("drain"), 1),
