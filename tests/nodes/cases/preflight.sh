@@ -1,20 +1,33 @@
 # What would make the action fail is found by `maint doctor`, and by the run before it cordons the node.
+# was_refused PATTERN
+was_refused() {
+  run_has worker2 '.outcome == "ActionNotStarted" and all(.timeline[]; .phase != "Draining")'
+  run_has worker2 ".message | test(\"$1\")"
+  wait_until 60 nothing_is_left
+}
 # refused ACTION PATTERN
 refused() {
   expect 5 "$2" maint reboot worker2 --action "$1" --yes
-  run_has worker2 '.outcome == "ActionNotStarted" and all(.timeline[]; .phase != "Draining")'
-  wait_until 60 nothing_is_left
+  was_refused "$2"
+}
+# refused_in_dry_run ACTION COMMAND_PATTERN RUN_PATTERN: the command requests nothing, so kubectl starts the run.
+refused_in_dry_run() {
+  expect 2 "$2" maint reboot worker2 --action "$1" --yes
+  jq -n --arg action "$1" '{apiVersion: "maint.dev/v1alpha1", kind: "Maintenance", metadata: {generateName: "worker2-"},
+    spec: {nodeName: "worker2", scope: "reboot", action: $action, trigger: "manual"}}' | kubectl create -f -
+  wait_for_phase worker2 Failed
+  was_refused "$3"
 }
 
 kubectl label --field-manager helm --overwrite namespace maint-actions pod-security.kubernetes.io/enforce=baseline
 expect 3 "violates PodSecurity" maint doctor
-refused kured "violates PodSecurity"
+refused_in_dry_run kured "violates PodSecurity" "violates PodSecurity"
 kubectl label --field-manager helm --overwrite namespace maint-actions pod-security.kubernetes.io/enforce=privileged
 
 kubectl -n maint-actions delete rolebinding maint
 expect 3 "may not create pods" maint doctor
 expect 3 "cannot create resource" kubectl -n "$NAMESPACE" exec deploy/maint -- /maint doctor
-refused pod "cannot create resource"
+refused_in_dry_run pod "may not create pods" "cannot create resource"
 
 missing_command='/^\[action.pod\]/a command = ["/no/such/command"]'
 reconfigure "$missing_command"$'\n''/^\[kured.sentinel\]/a image = "missing.@BUSYBOX@"'
