@@ -390,7 +390,8 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
     ensure_released(&cluster, NODE).await?;
     ensure_once(&cluster.audit_since(&start_mark)?, 1)?;
-    maint.wait_notified(&name, &["started", "held", "finished"]).await
+    // The incidents are the failure of worker3 and its recovery.
+    maint.wait_notified(&name, &["started", "held", "incident", "incident", "finished"]).await
 }
 
 /// Checks that only Maintenances, Events, node conditions, the Lease and `maint-state` were written.

@@ -19,12 +19,12 @@ async fn node(cluster: &Cluster) -> Result<Value> {
 }
 
 /// Waits until maint has polled again. A change to the node wakes the leader, which then reads the sources of all
-/// gates.
+/// gates. It reuses reads for a second, so the change is repeated.
 async fn wait_next_poll(cluster: &Cluster, maint: &Maint) -> Result<()> {
     let mark = cluster.audit_mark();
-    let touch = json!({ "metadata": { "annotations": { "test/nudge": mark } } });
-    cluster.any_client().await?.merge(&format!("/api/v1/nodes/{NODE}"), &touch).await?;
     wait::until(wait::SHORT, "the next poll", || async {
+        let touch = json!({ "metadata": { "annotations": { "test/nudge": cluster.audit_mark() } } });
+        cluster.any_client().await?.merge(&format!("/api/v1/nodes/{NODE}"), &touch).await?;
         let log = maint.log_since(&mark)?;
         let read = log.0.iter().any(|entry| entry.verb == "list" && entry.resource == "volumes" && entry.code == 200);
         Ok(read.then_some(()))

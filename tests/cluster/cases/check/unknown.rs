@@ -104,7 +104,7 @@ const ROWS: &[Row] = &[
         name: "check::daemon_sets_forbidden",
         resource: "daemonsets",
         source: "daemon-sets",
-        gates: &["exclusive", "kured", "replacements", "network-agent"],
+        gates: &["exclusive", "kured", "longhorn-system", "replacements", "network-agent"],
     },
     // The DNS gates need no pods, because the Service and its slices list the endpoints.
     Row {
