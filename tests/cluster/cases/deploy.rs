@@ -99,6 +99,7 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
     ("list", "backingimages", "", "a Longhorn volume with a backing image"),
     ("list", "engineimages", "", "a Longhorn volume that does not run the default engine image"),
+    ("list", "pods", "maint", "the health of maint's replicas, which neither a run nor `maint check` reports"),
     ("delete", "maintenances", "", "a retention, which is off by default"),
     ("delete", "maintenancereports", "", "more than twenty clear reports: `power::between_runs`"),
     (
