@@ -184,7 +184,8 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     maint.cli(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
     wait_all_verified(&cluster).await?;
     maint.cli(1, &["report", &name], 0).await?;
-    wait_notified(&maint, &name, &["post-check", "post-check"]).await?;
+    // The check failed, was accepted and passed.
+    wait_notified(&maint, &name, &["post-check"; 3]).await?;
     println!("{}", maint.webhooks.texts().join("\n"));
     println!("figure power_cycle.own_writes {} requests", ensure_nothing_was_touched(&cluster, &mark)?);
     Ok(())
