@@ -235,7 +235,7 @@ pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, 
 fn timing(line: &LineReport, now: Timestamp) -> String {
     let mut summary = String::new();
     if let (Some(instant), false) = (line.since, is_passing(line.status)) {
-        let _ = write!(summary, "; unchanged for {}", format_age(instant, now));
+        let _ = write!(summary, "; for {}", format_age(instant, now));
     }
     if let Some(until) = line.until.filter(|until| *until >= now) {
         let left = until.duration_since(now).as_secs();

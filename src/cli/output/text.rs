@@ -226,7 +226,7 @@ pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: St
     let message = if finding.message.is_empty() { "passed" } else { &finding.message };
     let mut line = format!("  {} {:width$}  {reason}{}", style.mark(finding.status), finding.id, sanitize(message));
     if let (Some(instant), false) = (finding.since, passing) {
-        let _ = write!(line, "; unchanged for {}", format_age(instant, now));
+        let _ = write!(line, "; for {}", format_age(instant, now));
     }
     push(text, &line);
     if passing {
@@ -359,7 +359,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
   dump d, evaluated at 2026-11-30T01:30:57Z (set by --now)
 
   √ control               no halt
-  × longhorn-volumes      LonghornVolumeRebuilding: volume v rebuilds; unchanged for 7m12s (01:23:45Z)
+  × longhorn-volumes      LonghornVolumeRebuilding: volume v rebuilds; for 7m12s (01:23:45Z)
                           Node a: status.x is 1, expected 2
                           maint explain LonghornVolumeRebuilding
 ";

@@ -42,7 +42,7 @@ fn lists_the_worst_check_first_with_timing_and_hint() {
 BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
   live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (local clock), polled for 12s
 
-  × longhorn-volumes      LonghornVolumeDegraded: volume v is degraded; unchanged for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)
+  × longhorn-volumes      LonghornVolumeDegraded: volume v is degraded; for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)
                           Node a: status.x is 1, expected 2
                           maint explain LonghornVolumeDegraded
   √ cordons               0 of 3 nodes cordoned
@@ -57,7 +57,7 @@ live context k3s (https://10.0.0.1:6443/), evaluated at 2026-11-30T01:00:00Z (lo
 
 | | check | result |
 |---|---|---|
-| × | longhorn-volumes | **LonghornVolumeDegraded**: volume v is degraded; unchanged for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)<br>`maint explain LonghornVolumeDegraded` |
+| × | longhorn-volumes | **LonghornVolumeDegraded**: volume v is degraded; for 2m59s (00:57:01Z); waiting until 01:07:01Z (in 7m1s)<br>`maint explain LonghornVolumeDegraded` |
 | √ | cordons | 0 of 3 nodes cordoned |
 
 maint only reports problems; nothing was restarted, uncordoned or written

@@ -410,12 +410,9 @@ fn check_status_and_show_print_a_finding_like_its_event() {
     let mut details = findings::evidence_lines(&finding.evidence, 0, 1);
     details.extend(findings::remedy_lines(&finding.into()).chain(["01:10:00Z".to_owned()]));
     for (age, text) in [
-        (
-            "; unchanged for",
-            status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN),
-        ),
+        ("; for", status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN)),
         (", since", crate::cli::output::details(&run, Style::PLAIN, now)),
-        ("; unchanged for", check(&checked, Style::PLAIN)),
+        ("; for", check(&checked, Style::PLAIN)),
         (", since", events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note),
     ] {
         let (_, rest) = text.split_once(&format!("worker2 is on hold{age} ")).expect(&text);
