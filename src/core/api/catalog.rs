@@ -92,7 +92,7 @@ macro_rules! reason_table {
         /// The last post-check failed.
         PostCheckRed: Perhaps, "the reported problems to be fixed, or a user to accept the post-check";
         /// A post-check is in progress.
-        PostCheckRunning: Perhaps, "the post-check to finish";
+        PostCheckRunning: Yes, "the post-check to finish";
         /// A node has rebooted since it was last verified.
         PostCheckMissing: Perhaps, "a post-check by the service, or a run that verifies the node";
         /// The leader's own pod runs on the target and cannot move away.

@@ -95,3 +95,30 @@ fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
         format!("run: kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::gates::testing::{World, ago, good, now};
+
+    #[test]
+    fn a_post_check_is_an_obstacle_only_if_it_has_failed_or_does_not_end() {
+        let rows = [
+            (None, 60, None),
+            (Some("blocked"), 60, Some(Reason::PostCheckRed)),
+            (None, 90_000, Some(Reason::PostCheckRunning)),
+        ];
+        for (verdict, age, expected) in rows {
+            let mut case = World::healthy().case();
+            case.facts.maintenance_reports = good(&[json!({
+                "metadata": {"name": "post-check-1", "creationTimestamp": ago(age)},
+                "spec": {"kind": "post-check"}, "status": {"verdict": verdict},
+            })]);
+            let mut reasons = obstacles(&mut case.facts, &case.settings, now()).into_iter().map(|one| one.reason);
+            let found = reasons.find(|reason| matches!(reason, Reason::PostCheckRed | Reason::PostCheckRunning));
+            assert_eq!(found, expected, "{verdict:?} after {age}s");
+        }
+    }
+}
