@@ -236,10 +236,15 @@ pub fn spec_of(id: GateId) -> Option<&'static GateSpec> {
 
 /// Evaluates the built-in gates of the moment in table order (see [`GateSpec::evaluate`]), then the custom gates.
 pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
+    evaluate_except(input, &[])
+}
+
+/// Like [`evaluate`], but skips some built-in gates. The other gates still see them as enabled.
+fn evaluate_except(input: &GateInput<'_>, skipped: &[GateId]) -> Vec<Finding> {
     let custom = input.settings.custom_at(input.moment).map(|gate| custom::evaluate_gate(gate, input));
     GATES
         .iter()
-        .filter(|gate| gate.applies_at(input.moment, input.settings))
+        .filter(|gate| gate.applies_at(input.moment, input.settings) && !skipped.contains(&gate.id))
         .filter_map(|gate| gate.evaluate(input))
         .chain(custom)
         .map(|finding| with_relayed_age(input, finding))

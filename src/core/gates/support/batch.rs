@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use crate::api::{Finding, GateId, Moment, Policy, SourceId, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
-use crate::gates::{Batch, GATES, GateInput, GateSpec, evaluate};
+use crate::gates::{Batch, GATES, GateInput, GateSpec, evaluate, evaluate_except};
 use focus::Focus;
 
 pub(crate) use index::{AffectedIndex, Affects};
@@ -63,22 +63,22 @@ impl<'a> BatchEvaluation<'a> {
             return vec![convert(facts, 0, evaluate(&self.input(facts, only)))];
         }
         let mut results = vec![Vec::new(); targets.len()];
-        let mut settings = self.settings.clone();
+        let mut done = Vec::new();
         for gate in self.enabled_gates().filter(|_| self.moment == Moment::Start) {
             let Some(findings) = self.evaluate_together(gate, facts, targets) else { continue };
             results.iter_mut().zip(findings).for_each(|(result, finding)| result.push(finding));
-            settings.gates.insert(gate.id, Policy::Off);
+            done.push(gate.id);
         }
-        let rest = BatchEvaluation { settings: &settings, ..*self };
         let is_for_drain = |source: SourceId| {
-            let mut readers = rest.enabled_gates().filter(|gate| gate.reads.contains(&source));
+            let mut readers =
+                self.enabled_gates().filter(|gate| !done.contains(&gate.id) && gate.reads.contains(&source));
             self.moment == Moment::Start && readers.all(|gate| DRAIN_GATES.contains(&gate.id))
         };
         let focus = Focus::take(facts, is_for_drain);
         let mut converted = Vec::with_capacity(targets.len());
         for (position, (mut findings, target)) in results.into_iter().zip(targets).enumerate() {
             focus.show(facts, target);
-            findings.extend(evaluate(&rest.input(facts, target)));
+            findings.extend(evaluate_except(&self.input(facts, target), &done));
             findings.sort_by_key(|finding| GATES.iter().take_while(|gate| gate.id != finding.gate).count());
             findings.shrink_to_fit();
             converted.push(convert(facts, position, findings));

@@ -114,6 +114,10 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         w1(w, TargetPods)["metadata"]["labels"] = json!({"k8upjob": "true"});
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
     }),
+    ("an instance manager under its budget", |w| {
+        w1(w, TargetPods)["metadata"]["namespace"] = json!("longhorn-system");
+        w1(w, TargetPods)["metadata"]["labels"] = json!({"longhorn.io/component": "instance-manager", "longhorn.io/node": "w1"});
+    }),
     ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
     ("a degraded StatefulSet", |w| {
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
