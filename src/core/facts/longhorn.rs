@@ -354,6 +354,15 @@ pub struct Engine {
     pub backing_up: Vec<String>,
 }
 
+impl Engine {
+    /// Whether the modes of the replicas are known. They are missing until Longhorn first polls a new engine, which
+    /// takes seconds, and while the engine's node is down.
+    #[must_use]
+    pub fn reports_modes(&self) -> bool {
+        self.replica_modes.entries().next().is_some()
+    }
+}
+
 /// One entry of `status.rebuildStatus`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rebuild {

@@ -1,4 +1,4 @@
-//! Gate `longhorn-system`: Longhorn's components are healthy, and Longhorn will allow the drain.
+//! Gate `longhorn-system`: Longhorn's components are healthy and do not prevent the drain.
 //!
 //! Checks:
 //! - start: every Longhorn node is Ready, including the target. On the other nodes, instance managers are running and
@@ -42,7 +42,7 @@ mod tests;
 
 use super::support::batch::{AffectedIndex, Affects};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Status};
 use system::{Problem, Selection, System};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -66,7 +66,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
-    doc: "Longhorn's nodes, instance managers and disks are healthy; Longhorn will allow the drain",
+    doc: "Longhorn's nodes, instance managers and disks are healthy and do not prevent the drain",
     check,
     options: Options {
         unused_at: |moment| if moment == Moment::Start { &[] } else { AT_START_ONLY },
@@ -198,15 +198,18 @@ fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
         status => (status, problem.message),
     };
     draft.add(status, problem.reason, message, problem.since, problem.evidence);
+    if problem.is_lasting {
+        draft.set_self_resolving(SelfResolving::No, None);
+    }
 }
 
+/// Claims only what this gate has checked. Whether Longhorn allows the drain also depends on gate `longhorn-volumes`.
 fn pass(input: &GateInput<'_>, count: usize) -> String {
     let target = input.target;
     let ready = format!("{} Ready", crate::text::count(count, "Longhorn node"));
-    match (input.moment, input.strategy) {
-        (Moment::Verify, _) => format!("Longhorn reports {target} as Ready"),
-        (Moment::Start, Strategy::Drain) => format!("{ready}; Longhorn will allow the drain of {target}"),
-        (Moment::Handover, _) => format!("Longhorn is healthy without {target}"),
+    match input.moment {
+        Moment::Verify => format!("Longhorn reports {target} as Ready"),
+        Moment::Handover => format!("Longhorn's nodes and instance managers are healthy without {target}"),
         _ => format!("{ready}; instance managers and disks are healthy"),
     }
 }

@@ -15,15 +15,14 @@
 //! A volume that lacks only the replicas of another run's node, or follows a pod that such a run evicted, is left to
 //! that run.
 //!
-//! Robustness flaps at the end of a rebuild, so a volume must be healthy on two reads 60s apart. The gate is stateless,
-//! so the reconciler evaluates it twice.
+//! The gate is stateless. After it has blocked a request, `plan/stability.rs` requires it to keep passing for a time.
 //!
 //! Why: `robustness: healthy` does not mean that the node can go down. A volume with one replica is "healthy", two
 //! replicas can share a node, and a detached volume is always "unknown" (longhorn#1035, #1940, #4355, #9141).
 //!
-//! Source of truth: `longhorn.io/v1beta2` volumes, replicas, engines and settings in `[longhorn] namespace`, and core
-//! Nodes. VolumeAttachments only show how long a volume has been attaching. The target's pods, CloudNativePG
-//! clusters and StatefulSets only identify replicated databases.
+//! Source of truth: `longhorn.io/v1beta2` volumes, replicas, engines, volumeattachments and settings in
+//! `[longhorn] namespace`, and core Nodes. Kubernetes' VolumeAttachments show that a volume is requested, and since
+//! when. The target's pods, CloudNativePG clusters and StatefulSets only identify replicated databases.
 //!
 //! Scopes: all, including service-restart, because a cordon alone prevents rebuilds on the node.
 //!
@@ -39,6 +38,7 @@ mod local;
 mod other_runs;
 #[cfg(test)]
 mod tests;
+mod transition;
 mod view;
 mod volume;
 
@@ -61,6 +61,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::LonghornReplicas,
         SourceId::LonghornEngines,
         SourceId::LonghornSettings,
+        SourceId::LonghornAttachments,
         SourceId::VolumeAttachments,
         SourceId::TargetPods,
         SourceId::CnpgClusters,
@@ -114,7 +115,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     };
     let cluster = read(&mut draft, input);
-    build_finding(draft, input, find_problems(&cluster, &volumes), &pass_message(&volumes))
+    build_finding(draft, input, examine(&cluster, &volumes), Totals::of(&volumes))
 }
 
 /// Returns the findings for many nodes at start, or `None` if the volumes are unknown. A volume that has no problem
@@ -124,7 +125,7 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &no_target.facts.longhorn_volumes) else {
         return None;
     };
-    let (mut cluster, pass) = (read(&mut draft, no_target), pass_message(&volumes));
+    let (mut cluster, totals) = (read(&mut draft, no_target), Totals::of(&volumes));
     let volumes = AffectedIndex::new(volumes, |volume| {
         let replicas = VolumeState::new(&cluster, volume).replica_states().unwrap_or_default();
         let nodes = replicas.iter().map(|state| state.object.node.as_str()).chain([volume.current_node.as_str()]);
@@ -134,12 +135,14 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     });
     let finding_for = |input: &'a GateInput<'a>| {
         cluster.input = input;
-        build_finding(draft.clone(), input, find_problems(&cluster, &volumes.of(input.target)), &pass)
+        build_finding(draft.clone(), input, examine(&cluster, &volumes.of(input.target)), totals)
     };
     Some(inputs.iter().map(finding_for).collect())
 }
 
-fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, pass: &str) -> Finding {
+fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, found: Found, totals: Totals) -> Finding {
+    let pass = pass_message(&found, totals);
+    let mut problems = found.problems;
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
         let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::LonghornVolumes, first));
@@ -177,26 +180,63 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> LonghornIndex<'a
     let nodes = NodeIndex::read(draft, input);
     let replicas = required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because);
     let engines = required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because);
-    LonghornIndex::new(input, nodes, settings, replicas, engines)
+    // Longhorn before 1.5 has no tickets.
+    let tickets = match draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
+        Read::Known(tickets) => tickets,
+        Read::Absent | Read::Unreadable | Read::NotQueried => Vec::new(),
+    };
+    LonghornIndex::new(input, nodes, settings, replicas, engines, tickets)
 }
 
-/// Collects the problems of these volumes.
-fn find_problems<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for volume in volumes {
-        if volume.metadata.deletion_timestamp.is_none() {
-            let (view, mut found) = (VolumeState::new(cluster, volume), Vec::new());
-            volume::evaluate(&view, &mut found);
-            problems.extend(found.into_iter().filter(|problem| !other_runs::explains(&view, problem)));
+/// The problems of some volumes, and the number of volumes that are not healthy for a reason that the gate accepts.
+#[derive(Default)]
+struct Found {
+    problems: Vec<Problem>,
+    degraded: usize,
+    moving: usize,
+}
+
+fn examine<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Found {
+    let mut found = Found::default();
+    for volume in volumes.iter().filter(|volume| volume.metadata.deletion_timestamp.is_none()) {
+        let (view, mut problems) = (VolumeState::new(cluster, volume), Vec::new());
+        volume::evaluate(&view, &mut problems);
+        let (excused, left): (Vec<_>, Vec<_>) = problems.into_iter().partition(|one| other_runs::explains(&view, one));
+        if excused.iter().any(|problem| problem.reason == Reason::LonghornVolumeInTransition) {
+            found.moving += 1;
+        } else if !excused.is_empty()
+            || (volume.state == "attached" && volume.robustness == "degraded" && !volume.standby)
+        {
+            found.degraded += 1;
         }
+        found.problems.extend(left);
     }
-    problems
+    found
 }
 
-fn pass_message(volumes: &[&Volume]) -> String {
-    let attached = volumes.iter().filter(|volume| volume.state == "attached").count();
-    match volumes.len() {
-        0 => "Longhorn has no volumes".to_owned(),
-        all => format!("{} healthy ({attached} attached)", crate::text::count(all, "Longhorn volume")),
+/// The number of volumes in the cluster.
+#[derive(Clone, Copy)]
+struct Totals {
+    all: usize,
+    attached: usize,
+}
+
+impl Totals {
+    fn of(volumes: &[&Volume]) -> Self {
+        Self { all: volumes.len(), attached: volumes.iter().filter(|volume| volume.state == "attached").count() }
     }
+}
+
+fn pass_message(found: &Found, Totals { all, attached }: Totals) -> String {
+    if all == 0 {
+        return "Longhorn has no volumes".to_owned();
+    }
+    let healthy = format!("{} healthy ({attached} attached)", crate::text::count(all, "Longhorn volume"));
+    let others = [(found.degraded, "degraded"), (found.moving, "moving")].into_iter().filter(|(count, _)| *count > 0);
+    let others: Vec<String> = others.map(|(count, state)| format!("{count} {state}")).collect();
+    if others.is_empty() {
+        return healthy;
+    }
+    let count = all.saturating_sub(found.degraded + found.moving);
+    format!("{count} of {healthy}; {} only because of a node under maintenance", others.join(" and "))
 }

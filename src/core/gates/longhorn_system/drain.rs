@@ -151,7 +151,8 @@ fn check_evictions(
         );
         let object = format!("Replica {}", replica.metadata.full_name());
         let evidence = Evidence::new(object, "nodes that could take it", "none", "at least one");
-        problems.push(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence));
+        let problem = Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence);
+        problems.push(Problem { is_lasting: system.nodes.are_all_available(), ..problem });
     }
     let count = crate::text::count(moving.len(), "replica");
     let message = format!("cordoning {target} makes Longhorn evict {count} (node-drain-policy is {policy_name})");

@@ -43,7 +43,14 @@ fn check_volume<'a>(
         let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
         let status = obstacles.iter().map(|one| one.status).min().unwrap_or(Status::Block);
         let evidence = obstacles.into_iter().map(|one| one.evidence).collect();
-        Some(Problem { status, reason: Reason::LonghornCannotRebuild, message, since: None, evidence })
+        Some(Problem {
+            status,
+            reason: Reason::LonghornCannotRebuild,
+            message,
+            since: None,
+            evidence,
+            is_lasting: false,
+        })
     };
     if let Err(why) = scheduler.check_enabled(volume) {
         return problem(format!("Longhorn does not rebuild replicas ({why})"), vec![why]);

@@ -23,11 +23,13 @@ pub(super) struct Problem {
     pub since: Option<Timestamp>,
     /// The evidence. The first entry is also compared with the run's baseline.
     pub evidence: Vec<Evidence>,
+    /// The evidence shows that the problem needs a person, whatever its reason says.
+    pub is_lasting: bool,
 }
 
 impl Problem {
     pub fn new(status: Status, reason: Reason, message: impl Into<String>, evidence: Evidence) -> Self {
-        Self { status, reason, message: message.into(), since: None, evidence: vec![evidence] }
+        Self { status, reason, message: message.into(), since: None, evidence: vec![evidence], is_lasting: false }
     }
 }
 

@@ -15,7 +15,6 @@ use crate::facts::{FailureKind, Listed, Observation};
 /// The name, the cluster mutation, the case mutation and the expected finding.
 const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 
-const DRAINABLE: &str = "3 Longhorn nodes Ready; Longhorn will allow the drain of worker2";
 const ALL_READY: &str = "3 Longhorn nodes Ready; instance managers and disks are healthy";
 
 fn same(_: &mut World) {}
@@ -216,5 +215,5 @@ fn scales_to_five_thousand_volumes() {
             .extend(super::super::testing::NODES.map(|node| longhorn_replica(&name, node)));
         world.of(SourceId::LonghornAttachments).push(longhorn_attachment(&name, "csi-attacher", "worker1"));
     }
-    assert_eq!(world.case().evaluate(&GATE).message, DRAINABLE);
+    assert_eq!(world.case().evaluate(&GATE).message, ALL_READY);
 }

@@ -22,8 +22,12 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     problems.extend(rebuilding(view, replicas.as_deref().unwrap_or_default()));
     let rebuilds = problems[before..].iter().any(|problem| problem.reason == Reason::LonghornVolumeRebuilding);
     let robustness = robustness(view, replicas.as_deref(), rebuilds);
-    let reported = rebuilds || robustness.is_some();
+    let modes = unknown_modes(view);
+    let reported = rebuilds || robustness.is_some() || modes.is_some();
     problems.extend(robustness);
+    if problems[before..].iter().all(|problem| problem.reason != Reason::LonghornVolumeRobustnessUnknown) {
+        problems.extend(modes);
+    }
     let (Some(mut replicas), Some(nodes)) = (replicas, view.cluster.nodes.as_ref()) else { return };
     mutant!(TakesTheLastCopy => for state in &mut replicas { state.on_target = false; });
     let gone = on_deleted_nodes(view, nodes, &replicas, Reason::LonghornVolumeDegraded);
@@ -60,6 +64,14 @@ fn engine_count(view: &VolumeState<'_, '_>) -> Option<Problem> {
             Some(view.block(Reason::LonghornVolumeMigrating, &what, evidence(more.len().to_string())))
         }
     }
+}
+
+/// Without modes, nothing shows that the replicas are in use, whatever the robustness is.
+fn unknown_modes(view: &VolumeState<'_, '_>) -> Option<Problem> {
+    view.engine().filter(|engine| !engine.reports_modes())?;
+    let evidence = view.evidence("engine status.replicaModeMap", "not set", "a mode for each replica");
+    let what = "is attached, but its engine has not reported the state of its replicas";
+    Some(view.block(Reason::LonghornVolumeRobustnessUnknown, what, evidence))
 }
 
 /// Checks the engine's state and any restore or expansion.
@@ -123,7 +135,7 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
             }
         }
         for (name, _) in engine.replica_addresses.entries() {
-            if engine.replica_modes.get(name).is_none() && !is_ignored(name) {
+            if engine.reports_modes() && engine.replica_modes.get(name).is_none() && !is_ignored(name) {
                 seen.push(name);
                 found.push(rebuild_problem(view, engine, name, "not seen by the engine"));
             }
@@ -201,10 +213,19 @@ fn robustness(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>,
             let what =
                 format!("is degraded{}: {}", healthy_count_suffix(view, replicas), degraded_cause(view, replicas));
             let block = view.block(Reason::LonghornVolumeDegraded, &what, evidence);
-            Some(Problem { since: volume.last_degraded_at, outlook: remediation_for(view, block.reason), ..block })
+            let block =
+                Problem { since: volume.last_degraded_at, outlook: remediation_for(view, block.reason), ..block };
+            Some(block.lasting_if(replicas.is_some_and(|replicas| has_no_room(view, replicas))))
         }
         _ => None,
     }
+}
+
+/// Whether Longhorn can place no replica although all nodes are available, and has no failed one to reuse.
+fn has_no_room(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> bool {
+    view.volume.condition("Scheduled").is_some_and(|scheduled| scheduled.status == TriState::False)
+        && view.has_all_nodes()
+        && !replicas.iter().any(|state| is_reusable(view, state.object))
 }
 
 fn healthy_count_suffix(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>) -> String {
@@ -271,7 +292,7 @@ pub(super) fn replenishment_end(view: &VolumeState<'_, '_>) -> Option<Timestamp>
 }
 
 /// The remediation for a volume that is missing a replica.
-fn remediation_for(view: &VolumeState<'_, '_>, reason: Reason) -> Remediation {
+pub(super) fn remediation_for(view: &VolumeState<'_, '_>, reason: Reason) -> Remediation {
     if rebuild_disabled(view).is_some() {
         let needs = "concurrent-replica-rebuild-per-node-limit above 0".to_owned();
         return Remediation { needs, heals: SelfResolving::No, wait_ends: None };

@@ -1,10 +1,10 @@
 //! Checks a detached volume. Longhorn always reports its robustness as "unknown", so the replicas are checked directly.
 
 use super::super::support::longhorn_settings::DrainPolicy;
-use super::attached::{check_drain_policy, pending_eviction};
+use super::attached::{check_drain_policy, pending_eviction, remediation_for};
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
-use crate::api::{Moment, Reason, Status, Strategy};
+use crate::api::{Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::config::SingleReplica;
 
 pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
@@ -38,11 +38,13 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let others: Vec<&ReplicaState<'_>> = healthy.iter().copied().filter(|state| !state.on_target).collect();
     let leaves = view.moment() != Moment::Settle;
     if !complete {
-        problems.push(incomplete(view, &healthy, leaves && others.is_empty()));
+        problems.push(incomplete(view, &replicas, leaves && others.is_empty()));
     } else if leaves && others.is_empty() {
         let place = format_locations(view, healthy.iter().copied());
         let what = format!("is detached, and its only healthy replica goes offline with the node: {place}");
-        problems.extend(only_on_target(view, Reason::LonghornDetachedReplicaOnTarget, &what));
+        // Longhorn has no reason to build a replica elsewhere.
+        let problem = only_on_target(view, Reason::LonghornDetachedReplicaOnTarget, &what);
+        problems.extend(problem.map(|problem| problem.lasting_if(true)));
     }
     let refused = view.moment() == Moment::Start
         && view.cluster.input.strategy == Strategy::Drain
@@ -62,22 +64,45 @@ fn evicted(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Option<
 }
 
 /// Warns about missing replicas, or blocks if all healthy replicas are on the target.
-fn incomplete(view: &VolumeState<'_, '_>, healthy: &[&ReplicaState<'_>], only_here: bool) -> Problem {
+fn incomplete(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>], only_here: bool) -> Problem {
     let wanted = view.volume.number_of_replicas;
-    let count = healthy.len();
+    let count = replicas.iter().filter(|state| state.healthy).count();
     let (status, more) =
         if only_here { (Status::Block, format!(", all on {}", view.target())) } else { (Status::Warn, String::new()) };
     let expected = crate::text::count(wanted, "replica");
     let offline = match view.volume.offline_rebuilding.as_str() {
-        "enabled" => true,
-        "disabled" => false,
-        _ => view.cluster.settings.flag("offline-replica-rebuilding", &view.volume.data_engine, false) == Ok(true),
+        "enabled" => Ok(true),
+        "disabled" => Ok(false),
+        _ => view.cluster.settings.flag("offline-replica-rebuilding", &view.volume.data_engine, false),
     };
-    let outlook =
-        if offline { "offline rebuilding has not restored it yet" } else { "it cannot rebuild until attached" };
-    let what = format!("is detached with {count} of {expected} healthy{more}: {outlook}");
+    let cause = if offline == Ok(true) {
+        "offline rebuilding has not restored it yet"
+    } else {
+        "it cannot rebuild until attached"
+    };
+    let drains = only_here && view.moment() == Moment::Start && view.cluster.input.strategy == Strategy::Drain;
+    let refusal = match view.cluster.settings.drain_policy() {
+        Ok((DrainPolicy::BlockIfLast, name)) if drains => format!("; node-drain-policy {name} also blocks the drain"),
+        _ => String::new(),
+    };
+    let what = format!("is detached with {count} of {expected} healthy{more}: {cause}{refusal}");
     let evidence = view.evidence("healthy copies", count.to_string(), &wanted.to_string());
-    view.problem(status, Reason::LonghornDetachedIncomplete, &what, vec![evidence])
+    let reason = Reason::LonghornDetachedIncomplete;
+    let problem = view.problem(status, reason, &what, vec![evidence]);
+    // A replica that has not failed is healthy again when its node returns. One is enough to lift a block.
+    let exists = |node: &str| view.cluster.nodes.as_ref().is_some_and(|nodes| !nodes.is_gone(node));
+    let intact = replicas.iter().filter(|state| state.object.has_data() && exists(&state.object.node)).count();
+    if i64::try_from(intact).is_ok_and(|intact| intact >= wanted) || (only_here && intact > count) {
+        return problem;
+    }
+    let outlook = if offline == Ok(false) {
+        let needs = "the volume to be attached until it is rebuilt, or offline-replica-rebuilding enabled".to_owned();
+        Remediation { needs, heals: SelfResolving::No, wait_ends: None }
+    } else {
+        remediation_for(view, reason)
+    };
+    let since = replicas.iter().filter_map(|state| state.object.failed_at.as_deref().copied()).max();
+    Problem { since, outlook, ..problem }
 }
 
 /// The data returns with the node, so `single_replica` decides the result. Longhorn may still block the drain

@@ -7,7 +7,8 @@ use crate::api::{Moment, Reason, Status};
 pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
     let (busy, volume) = (&view.cluster.busy_nodes, view.volume);
     let is_away = |node: &str| node != view.target() && busy.contains(node);
-    if problem.status != Status::Block || !busy.iter().any(|node| is_away(node)) || volume.robustness == "faulted" {
+    let is_excusable = problem.status == Status::Block || problem.reason == Reason::LonghornDetachedIncomplete;
+    if !is_excusable || !busy.iter().any(|node| is_away(node)) || volume.robustness == "faulted" {
         return false;
     }
     let Some(replicas) = view.replica_states() else { return false };
@@ -19,6 +20,12 @@ pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
             let is_theirs = |state: &ReplicaState<'_>| is_away(&state.object.node);
             let accounted = replicas.iter().filter(|state| state.healthy || is_theirs(state)).count();
             replicas.iter().any(is_theirs) && i64::try_from(accounted).is_ok_and(|all| all >= volume.number_of_replicas)
+        }
+        // A failed replica of a detached volume does not return with its node.
+        Reason::LonghornDetachedIncomplete if problem.status == Status::Warn => {
+            let returns = |state: &&ReplicaState<'_>| state.object.has_data() && is_away(&state.object.node);
+            let accounted = replicas.iter().filter(|state| state.healthy || returns(state)).count();
+            i64::try_from(accounted).is_ok_and(|all| all >= volume.number_of_replicas)
         }
         // The volume follows an evicted pod.
         Reason::LonghornVolumeInTransition => {

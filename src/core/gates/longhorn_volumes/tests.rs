@@ -8,6 +8,7 @@ mod sources;
 
 use serde_json::{Value, json};
 
+use super::super::testing::longhorn::longhorn_attachment;
 use super::super::testing::{
     Case, LonghornDocuments, NODES, ago, good, known, longhorn_engine, longhorn_replica, main_message, node,
     volume_attachment,
@@ -22,6 +23,7 @@ pub(super) struct World {
     docs: LonghornDocuments,
     nodes: Vec<Value>,
     attachments: Vec<Value>,
+    tickets: Vec<Value>,
 }
 
 impl World {
@@ -31,6 +33,7 @@ impl World {
             docs: LonghornDocuments::healthy(),
             nodes: NODES.map(node).to_vec(),
             attachments: vec![volume_attachment("pvc-a", "worker1")],
+            tickets: Vec::new(),
         }
     }
 
@@ -44,6 +47,7 @@ impl World {
         self.docs.fill(&mut self.case);
         self.case.facts.nodes = known(&self.nodes);
         self.case.facts.volume_attachments = good(&self.attachments);
+        self.case.facts.longhorn_attachments = known(&self.tickets);
         self.case
     }
 
@@ -95,6 +99,15 @@ impl World {
             json!({format!("tcp://{node}:10000"): {"isRebuilding": true, "progress": percent, "state": "in_progress"}});
     }
 
+    /// Adds a VolumeAttachment on worker3 that has waited for this many seconds, and its ticket.
+    fn request(&mut self, volume: &str, seconds: i64) {
+        let mut pending = volume_attachment(volume, "worker3");
+        pending["metadata"]["creationTimestamp"] = json!(ago(seconds));
+        pending["status"]["attached"] = json!(false);
+        self.attachments.push(pending);
+        self.tickets.push(longhorn_attachment(volume, "csi-attacher", "worker3"));
+    }
+
     fn set(&mut self, setting: &str, value: &str) {
         Self::find(&mut self.docs.settings, setting)["value"] = json!(value);
     }
@@ -140,6 +153,42 @@ fn remediation_says_whether_and_when_a_volume_recovers() {
     for (mutate, wanted) in rows {
         let text = World::mutated(mutate).case().evaluate(&GATE).outlook.expect("a remediation").to_string();
         assert!(text.ends_with(wanted), "{text}");
+    }
+}
+
+#[test]
+fn only_a_problem_that_can_end_without_a_person_may_resolve_by_itself() {
+    use crate::api::SelfResolving::{self, No, Perhaps};
+    fn without_room(world: &mut World) {
+        world.spec("pvc-a")["numberOfReplicas"] = json!(4);
+        world.status("pvc-a")["robustness"] = json!("degraded");
+        world.status("pvc-a")["conditions"][0]["status"] = json!("False");
+    }
+    fn offline(world: &mut World) {
+        world.fail("pvc-c", "worker3", 60);
+        world.spec("pvc-c")["offlineRebuilding"] = json!("enabled");
+    }
+    fn only_detached(world: &mut World) {
+        world.docs.volumes.retain(|volume| volume["status"]["state"] == "detached");
+    }
+    #[rustfmt::skip]
+    let rows: [(&str, fn(&mut World), SelfResolving); 12] = [
+        ("a failed replica of a detached volume", |w| w.fail("pvc-c", "worker3", 60), No),
+        ("its node is down too", |w| { only_detached(w); w.fail("pvc-c", "worker3", 60); w.node_not_ready("worker3"); }, No),
+        ("only its node is down", |w| { only_detached(w); w.node_not_ready("worker3"); }, Perhaps),
+        ("the block ends when a node returns", |w| { only_detached(w); w.fail("pvc-c", "worker1", 60); w.node_not_ready("worker3"); }, Perhaps),
+        ("offline rebuilding", offline, Perhaps),
+        ("offline rebuilding without rebuilds", |w| { offline(w); w.set("concurrent-replica-rebuild-per-node-limit", "0"); }, No),
+        ("all replicas on the target", |w| for node in NODES { w.replica("pvc-c", node)["nodeID"] = json!("worker2"); }, No),
+        ("no room for a replica", without_room, No),
+        ("no room while a node is cordoned", |w| { without_room(w); w.cordon("worker3"); }, Perhaps),
+        ("waiting to attach", |w| w.request("pvc-c", 300), Perhaps),
+        ("stuck", |w| w.request("pvc-c", 301), No),
+        ("stuck while a node is cordoned", |w| { w.request("pvc-c", 301); w.cordon("worker3"); }, Perhaps),
+    ];
+    for (row, mutate, expected) in rows {
+        let finding = World::mutated(mutate).case().evaluate(&GATE);
+        assert_eq!(finding.outlook.map(|outlook| outlook.heals), Some(expected), "{row}: {}", finding.message);
     }
 }
 

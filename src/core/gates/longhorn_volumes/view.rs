@@ -9,7 +9,7 @@ use super::super::support::longhorn_settings::LonghornSettings;
 use super::{List, NodeIndex};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
 use crate::facts::VolumeAttachment;
-use crate::facts::longhorn::{Engine, Replica, Volume};
+use crate::facts::longhorn::{Attachment, Engine, Replica, Volume};
 
 /// A problem with one volume.
 #[derive(Debug)]
@@ -28,6 +28,16 @@ pub(super) struct Problem {
     pub outlook: Remediation,
 }
 
+impl Problem {
+    /// Marks the problem as one that needs a person, if the evidence shows that.
+    pub fn lasting_if(mut self, is_lasting: bool) -> Self {
+        if is_lasting {
+            self.outlook = self.outlook.with_resolution(SelfResolving::No, None);
+        }
+        self
+    }
+}
+
 /// Longhorn objects indexed by volume, so that 5,000 volumes do not each scan 15,000 replicas.
 pub(super) struct LonghornIndex<'a> {
     /// The gate input.
@@ -42,7 +52,8 @@ pub(super) struct LonghornIndex<'a> {
     pub busy_nodes: BTreeSet<&'a str>,
     replicas: Option<Index<'a, Replica>>,
     engines: Option<Index<'a, Engine>>,
-    attachments: BTreeMap<&'a str, &'a VolumeAttachment>,
+    attachments: Index<'a, VolumeAttachment>,
+    tickets: Index<'a, Attachment>,
 }
 
 struct Index<'a, T> {
@@ -71,9 +82,11 @@ impl<'a> LonghornIndex<'a> {
         settings: LonghornSettings<'a>,
         replicas: Option<List<'a, Replica>>,
         engines: Option<List<'a, Engine>>,
+        tickets: Vec<&'a Attachment>,
     ) -> Self {
-        // Attachments only supply timestamps here. Another gate evaluates them.
-        let attachments = input.facts.volume_attachments.good();
+        // Gate `attachments` reports a failure to read them.
+        let attachments = input.facts.volume_attachments.good().filter(|one| one.persistent_volume.is_some());
+        let attachments = List { items: attachments.collect(), complete: false };
         Self {
             input,
             nodes,
@@ -82,7 +95,8 @@ impl<'a> LonghornIndex<'a> {
             busy_nodes: crate::gates::parallel::busy_nodes(input),
             replicas: replicas.map(|list| Index::new(list, |replica| &replica.volume)),
             engines: engines.map(|list| Index::new(list, |engine| &engine.volume)),
-            attachments: attachments.filter_map(|one| Some((one.persistent_volume.as_deref()?, one))).collect(),
+            attachments: Index::new(attachments, |one| one.persistent_volume.as_deref().unwrap_or_default()),
+            tickets: Index::new(List { items: tickets, complete: false }, |one| &one.volume),
         }
     }
 }
@@ -140,12 +154,13 @@ impl<'a, 'c> VolumeState<'a, 'c> {
     }
 
     /// The state of each replica. Returns `None` unless all replicas and their nodes are known, so that an unreadable
-    /// replica is never treated as missing. If the engine of an attached volume is unknown, all modes are assumed to be
-    /// `RW`, so any resulting block is still valid.
+    /// replica is never treated as missing. If the engine of an attached volume is unknown or reports no modes, all
+    /// are assumed to be `RW`, so any resulting block is still valid.
     pub fn replica_states(&self) -> Option<Vec<ReplicaState<'a>>> {
         let nodes = self.cluster.nodes.as_ref()?;
         let index = self.cluster.replicas.as_ref().filter(|index| index.complete)?;
-        let modes = self.engine().filter(|_| self.volume.state == "attached").map(|engine| &engine.replica_modes);
+        let engine = self.engine().filter(|engine| self.volume.state == "attached" && engine.reports_modes());
+        let modes = engine.map(|engine| &engine.replica_modes);
         let replicas = index.of(&self.volume.metadata.name).iter().copied();
         let live = || replicas.clone().filter(|replica| replica.metadata.deletion_timestamp.is_none());
         if live().any(|replica| nodes.is_unreadable(&replica.node)) {
@@ -159,9 +174,27 @@ impl<'a, 'c> VolumeState<'a, 'c> {
         Some(states.collect())
     }
 
-    /// The volume's VolumeAttachment. Its timestamps show how long a transition has lasted.
-    pub fn attachment(&self) -> Option<&'a VolumeAttachment> {
-        self.cluster.attachments.get(self.volume.persistent_volume.as_str()).copied()
+    /// The volume's VolumeAttachments. Their timestamps show how long a transition has lasted.
+    pub fn attachments(&self) -> impl Iterator<Item = &'a VolumeAttachment> {
+        self.cluster.attachments.of(self.volume.persistent_volume.as_str()).iter().copied()
+    }
+
+    /// The oldest VolumeAttachment that waits for the volume.
+    pub fn pending_attachment(&self) -> Option<&'a VolumeAttachment> {
+        let waits = |one: &&VolumeAttachment| one.attached != Some(true) && one.metadata.deletion_timestamp.is_none();
+        self.attachments().filter(waits).min_by_key(|one| one.created)
+    }
+
+    /// The node that a pending VolumeAttachment or one of Longhorn's tickets requests the volume for.
+    pub fn requested_node(&self) -> Option<&'a str> {
+        let tickets = self.cluster.tickets.of(&self.volume.metadata.name).iter().flat_map(|one| &one.tickets);
+        let pending = self.pending_attachment().map(|one| one.node_name.as_str());
+        pending.into_iter().chain(tickets.map(|ticket| ticket.node.as_str())).find(|node| !node.is_empty())
+    }
+
+    /// Whether no node is down or cordoned, so that the return of none can solve a problem.
+    pub fn has_all_nodes(&self) -> bool {
+        self.cluster.nodes.as_ref().is_some_and(NodeIndex::are_all_available)
     }
 
     /// A display name such as `pvc-4f1c.. (media/jellyfin)`. A generated name is shortened if the volume has a claim.

@@ -2,7 +2,7 @@
 
 use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
-use super::{attached, detached};
+use super::{attached, detached, transition};
 use crate::api::{Moment, Reason, Status};
 use crate::facts::TriState;
 use crate::facts::longhorn::Volume;
@@ -13,7 +13,8 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
     if volume.data_layout == Volume::SHARDED {
         let evidence = view.evidence("spec.dataLayout.type", &volume.data_layout, "replicated");
         let what = "is erasure-coded (sharded), which this version of maint does not support";
-        problems.push(view.problem(Status::Unknown, Reason::LonghornVolumeRobustnessUnknown, what, vec![evidence]));
+        let problem = view.problem(Status::Unknown, Reason::LonghornVolumeRobustnessUnknown, what, vec![evidence]);
+        problems.push(problem.lasting_if(true));
         return;
     }
     if !["healthy", "degraded", "faulted", "unknown"].contains(&volume.robustness.as_str()) {
@@ -22,8 +23,14 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
     problems.extend(operations_in_progress(view));
     match volume.state.as_str() {
         "attached" => attached::check(view, problems),
-        "detached" => detached::check(view, problems),
-        "attaching" | "detaching" | "creating" | "deleting" => problems.push(in_transition(view)),
+        "detached" => {
+            let is_requested = view.requested_node().is_some();
+            problems.extend(is_requested.then(|| transition::problem(view)));
+            if !(is_requested && transition::has_engine_failed(view)) {
+                detached::check(view, problems);
+            }
+        }
+        "attaching" | "detaching" | "creating" | "deleting" => problems.push(transition::problem(view)),
         other => problems.push(unrecognized_value(view, "status.state", other)),
     }
     if view.moment() == Moment::Start {
@@ -35,28 +42,6 @@ fn unrecognized_value(view: &VolumeState<'_, '_>, field: &str, value: &str) -> P
     let evidence = view.evidence(field, value, "a known value");
     let what = format!("has unrecognized {field} `{value}`");
     view.problem(Status::Unknown, Reason::ObservationMalformed, &what, vec![evidence])
-}
-
-/// A transient state, which may be stuck. The duration comes from the VolumeAttachment or the volume's creation time.
-fn in_transition(view: &VolumeState<'_, '_>) -> Problem {
-    let state = view.volume.state.as_str();
-    let since = match state {
-        "attaching" => view.attachment().filter(|one| one.attached != Some(true)).and_then(|one| one.created),
-        "detaching" => view.attachment().and_then(|one| one.metadata.deletion_timestamp.as_deref().copied()),
-        "creating" => view.volume.created,
-        _ => None,
-    };
-    let what = match since.map(|since| view.cluster.input.now.duration_since(since).as_secs()) {
-        None => format!("is {state}"),
-        Some(seconds) => {
-            let limit = view.cluster.input.settings.longhorn.transition_stuck_seconds;
-            let limit_text = crate::text::duration(limit);
-            let stuck = if seconds > limit { format!(" and is stuck (limit {limit_text})") } else { String::new() };
-            format!("has been {state} for {}{stuck}", crate::text::duration(seconds))
-        }
-    };
-    let evidence = view.evidence("status.state", state, "attached or detached");
-    Problem { since, ..view.block(Reason::LonghornVolumeInTransition, &what, evidence) }
 }
 
 /// Operations in progress that the Volume object reports, whether or not it is attached.
@@ -125,5 +110,7 @@ pub(super) fn on_deleted_nodes(
         view.evidence("replicas on gone nodes", gone.len().to_string(), "0"),
         crate::api::Evidence::new(name, "spec.nodeID", &first.object.node, "a Node that exists"),
     ];
-    Some(view.problem(Status::Block, reason, &what, evidence))
+    // Longhorn deletes a stale replica only if it has failed.
+    let stays = view.volume.state == "detached" && gone.iter().any(|state| state.object.failed_at.is_none());
+    Some(view.problem(Status::Block, reason, &what, evidence).lasting_if(stays))
 }

@@ -45,6 +45,7 @@ pub(crate) struct List<'a, T> {
 pub(crate) struct NodeIndex<'a> {
     nodes: BTreeMap<&'a str, &'a Node>,
     unreadable: BTreeSet<&'a str>,
+    all_available: bool,
 }
 
 impl<'a> NodeIndex<'a> {
@@ -55,7 +56,9 @@ impl<'a> NodeIndex<'a> {
             Item::Malformed(malformed) => malformed.object.strip_prefix("Node "),
             Item::Good(_) => None,
         });
+        let all_available = list.complete && list.items.iter().all(|node| is_ready(node) && !node.is_cordoned());
         Some(Self {
+            all_available,
             nodes: list.items.into_iter().map(|node| (node.metadata.name.as_str(), node)).collect(),
             unreadable: unreadable.collect(),
         })
@@ -78,14 +81,22 @@ impl<'a> NodeIndex<'a> {
 
     /// Whether the node exists and reports `Ready=True`.
     pub fn is_ready(&self, name: &str) -> bool {
-        let ready = self.nodes.get(name).and_then(|node| node.condition("Ready"));
-        ready.is_some_and(|condition| condition.status == TriState::True)
+        self.get(name).is_some_and(is_ready)
+    }
+
+    /// Whether every node is Ready and uncordoned.
+    pub const fn are_all_available(&self) -> bool {
+        self.all_available
     }
 
     /// Whether the node exists and is not cordoned.
     pub fn is_schedulable(&self, name: &str) -> bool {
         self.nodes.get(name).is_some_and(|node| !node.is_cordoned())
     }
+}
+
+fn is_ready(node: &Node) -> bool {
+    node.condition("Ready").is_some_and(|condition| condition.status == TriState::True)
 }
 
 /// Whether the pod is a Longhorn instance manager.

@@ -59,7 +59,7 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     for (gate, part) in [
         ("coredns-hpa", "HorizontalPodAutoscaler kube-system/coredns is active"),
         ("longhorn-volumes", "3 Longhorn volumes healthy (2 attached)"),
-        ("longhorn-system", "3 Longhorn nodes Ready; Longhorn will allow the drain of worker2"),
+        ("longhorn-system", "3 Longhorn nodes Ready; instance managers and disks are healthy"),
         ("control-plane", "checked API servers worker1, worker2, worker3; 2 of 3 etcd voters healthy without worker2"),
         ("kubelet-reachability", "9 paths from 3 API servers to the kubelets reachable"),
     ] {

@@ -43,6 +43,8 @@ fn handles_unavailable_sources() {
         ),
         ("engines forbidden", |c| c.facts.longhorn_engines = failed(c), Status::Unknown, Reason::ObservationFailed),
         ("settings forbidden", |c| c.facts.longhorn_settings = failed(c), Status::Unknown, Reason::ObservationFailed),
+        ("tickets forbidden", |c| c.facts.longhorn_attachments = failed(c), Status::Unknown, Reason::ObservationFailed),
+        ("no tickets before Longhorn 1.5", |c| c.facts.longhorn_attachments = absent(c), Status::Pass, Reason::Passed),
         ("nodes forbidden", |c| c.facts.nodes = failed(c), Status::Unknown, Reason::ObservationFailed),
         (
             "attachments only supply a timestamp",

@@ -83,7 +83,7 @@ pub(super) const DRAIN: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "a policy of a newer release",

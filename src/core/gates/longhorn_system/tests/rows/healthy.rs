@@ -3,8 +3,8 @@
 use super::*;
 
 pub(super) const HEALTHY: &[Row] = &[
-    ("all healthy", same, start, PASS, PASSED, DRAINABLE),
-    ("replicas = nodes = 3, all clean", same, start, PASS, PASSED, DRAINABLE),
+    ("all healthy", same, start, PASS, PASSED, ALL_READY),
+    ("replicas = nodes = 3, all clean", same, start, PASS, PASSED, ALL_READY),
     ("cordon-only", same, cordon_only, PASS, PASSED, ALL_READY),
     (
         "Longhorn does not run on the target",
@@ -16,9 +16,9 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        "2 Longhorn nodes Ready; Longhorn will allow the drain of worker2",
+        "2 Longhorn nodes Ready; instance managers and disks are healthy",
     ),
-    ("a new node without disks", |w| member(w, "worker3")["spec"]["disks"] = json!({}), start, PASS, PASSED, DRAINABLE),
+    ("a new node without disks", |w| member(w, "worker3")["spec"]["disks"] = json!({}), start, PASS, PASSED, ALL_READY),
     (
         "an emptied node: eviction requested and complete",
         |w| {
@@ -29,7 +29,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "an emptied disk beside one that is used",
@@ -43,7 +43,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "a full disk where nothing is to be placed",
@@ -54,7 +54,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "an empty leftover of an upgrade beside the new instance manager",
@@ -67,7 +67,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "an old instance manager with the engines of volumes that are attached since before an upgrade",
@@ -80,7 +80,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "Longhorn 1.4: an engine and a replica manager on each node",
@@ -103,7 +103,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "only data engine v2, and a node that is kept from it",
@@ -115,7 +115,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "the target's instance manager is about to start",
@@ -123,7 +123,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "a node that the settings ignore",
@@ -134,7 +134,7 @@ pub(super) const HEALTHY: &[Row] = &[
         |c| c.settings.limits.ignore_nodes = vec!["worker3".to_owned()],
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "Longhorn detaches manually attached volumes",
@@ -145,7 +145,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "by hand, on another node",
@@ -153,7 +153,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "by hand, and nothing is drained",
@@ -174,7 +174,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "a stopped replica, and the policy allows it",
@@ -187,7 +187,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "no budget anywhere, and a policy that requires none",
@@ -198,16 +198,16 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
-    ("one of the other two replicas is enough", |w| without_budget(w, "worker3"), start, PASS, PASSED, DRAINABLE),
+    ("one of the other two replicas is enough", |w| without_budget(w, "worker3"), start, PASS, PASSED, ALL_READY),
     (
         "block-for-eviction-if-contains-last-replica, and none is the last",
         |w| setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica"),
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "shared volumes elsewhere",
@@ -219,7 +219,7 @@ pub(super) const HEALTHY: &[Row] = &[
         start,
         PASS,
         PASSED,
-        DRAINABLE,
+        ALL_READY,
     ),
     (
         "a shared volume that is attached for a rebuild only",
@@ -231,6 +231,6 @@ pub(super) const HEALTHY: &[Row] = &[
         handover,
         PASS,
         PASSED,
-        "Longhorn is healthy without worker2",
+        "Longhorn's nodes and instance managers are healthy without worker2",
     ),
 ];

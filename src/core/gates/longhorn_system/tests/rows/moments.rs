@@ -13,7 +13,7 @@ pub(super) const MOMENTS: &[Row] = &[
         handover,
         PASS,
         PASSED,
-        "Longhorn is healthy without worker2",
+        "Longhorn's nodes and instance managers are healthy without worker2",
     ),
     (
         "handover: another node",
@@ -37,7 +37,7 @@ pub(super) const MOMENTS: &[Row] = &[
         handover,
         PASS,
         PASSED,
-        "Longhorn is healthy without worker2",
+        "Longhorn's nodes and instance managers are healthy without worker2",
     ),
     (
         "verify: no instance manager runs on a cordoned node",

@@ -75,11 +75,11 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
          (there is no spare node); and 1 more"),
     ("a restart fails no replica", scheduling_off, |c| (c.strategy, c.scope.reboots) = (Strategy::CordonOnly, false), PASS, PASSED, ALL_READY),
     ("a reboot without a drain does", scheduling_off, cordon_only, BLOCK, STUCK, "allowScheduling"),
-    ("only a detached volume", |w| { scheduling_off(w); w.of(SourceId::LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c"); }, start, PASS, PASSED, DRAINABLE),
-    ("surplus replicas", |w| { scheduling_off(w); for name in ["pvc-a", "pvc-b"] { volume(w, name)["spec"]["numberOfReplicas"] = json!(2); } }, start, PASS, PASSED, DRAINABLE),
+    ("only a detached volume", |w| { scheduling_off(w); w.of(SourceId::LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c"); }, start, PASS, PASSED, ALL_READY),
+    ("surplus replicas", |w| { scheduling_off(w); for name in ["pvc-a", "pvc-b"] { volume(w, name)["spec"]["numberOfReplicas"] = json!(2); } }, start, PASS, PASSED, ALL_READY),
     ("the disk's scheduling is off", |w| disk(w, "worker2")["allowScheduling"] = json!(false), start, BLOCK, STUCK, "spec.disks[default].allowScheduling"),
     ("the disk is full", |w| space(w, "worker2", 20, 6), start, BLOCK, STUCK, "storage-minimal-available-percentage is 25"),
-    ("the disk has room", |w| space(w, "worker2", 26, 6), start, PASS, PASSED, DRAINABLE),
+    ("the disk has room", |w| space(w, "worker2", 26, 6), start, PASS, PASSED, ALL_READY),
     ("a higher minimum", |w| { space(w, "worker2", 26, 6); setting(w, "storage-minimal-available-percentage", "30"); }, start, BLOCK, STUCK, "storageAvailable"),
     ("an unreadable minimum", |w| { space(w, "worker2", 26, 6); setting(w, "storage-minimal-available-percentage", "x"); }, start, UNKNOWN, STUCK, "expected an integer"),
     ("the disk is only over-provisioned", |w| space(w, "worker2", 60, 150), start, WARN, Reason::LonghornNotSchedulable, "DiskPressure"),
@@ -89,32 +89,32 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
     ("a missing disk tag", |w| volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]), start, BLOCK, STUCK, "spec.diskSelector"),
     ("a node tag of the backing image", |w| backing_image(w, &json!({"nodeSelector": ["ssd"]})), start, BLOCK, STUCK, "spec.nodeSelector of the backing image"),
     ("a disk tag of the backing image", |w| backing_image(w, &json!({"diskSelector": ["ssd"]})), start, BLOCK, STUCK, "spec.diskSelector of the backing image"),
-    ("a backing image without tags", |w| backing_image(w, &json!({})), start, PASS, PASSED, DRAINABLE),
+    ("a backing image without tags", |w| backing_image(w, &json!({})), start, PASS, PASSED, ALL_READY),
     ("the target lacks the engine image", |w| engine_image(w, "worker2"), start, BLOCK, STUCK, "the engine image on worker2"),
-    ("another node lacks it", |w| engine_image(w, "worker3"), start, PASS, PASSED, DRAINABLE),
-    ("no volume uses it", |w| { engine_image(w, "worker2"); volume(w, "pvc-a")["spec"]["image"] = json!("agent:2"); }, start, PASS, PASSED, DRAINABLE),
-    ("an older engine image", |w| older_image(w, &[json!("deployed")]), start, PASS, PASSED, DRAINABLE),
-    ("it is being deployed to a new node", |w| older_image(w, &[json!("deploying")]), start, PASS, PASSED, DRAINABLE),
+    ("another node lacks it", |w| engine_image(w, "worker3"), start, PASS, PASSED, ALL_READY),
+    ("no volume uses it", |w| { engine_image(w, "worker2"); volume(w, "pvc-a")["spec"]["image"] = json!("agent:2"); }, start, PASS, PASSED, ALL_READY),
+    ("an older engine image", |w| older_image(w, &[json!("deployed")]), start, PASS, PASSED, ALL_READY),
+    ("it is being deployed to a new node", |w| older_image(w, &[json!("deploying")]), start, PASS, PASSED, ALL_READY),
     ("it is incompatible", |w| older_image(w, &[json!("incompatible")]), start, BLOCK, STUCK, "ei-1 is incompatible, expected deployed"),
     ("it has no object", |w| older_image(w, &[]), start, BLOCK, STUCK, "status.state of EngineImage engine:1 is missing"),
     ("its object is malformed", |w| older_image(w, &[json!(1)]), start, UNKNOWN, Reason::ObservationMalformed, "status.state"),
-    ("data engine v2 needs none", |w| { older_image(w, &[]); volume(w, "pvc-a")["spec"]["dataEngine"] = json!("v2"); }, start, PASS, PASSED, DRAINABLE),
+    ("data engine v2 needs none", |w| { older_image(w, &[]); volume(w, "pvc-a")["spec"]["dataEngine"] = json!("v2"); }, start, PASS, PASSED, ALL_READY),
     ("a dump lacks the objects", |w| older_image(w, &[]), |c| c.facts.longhorn_engine_images = Observation::NotAsked, WARN, Reason::NotAsked, "the input contains no EngineImages"),
-    ("matching tags", |w| { volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]); disk(w, "worker2")["tags"] = json!(["a", "ssd"]); }, start, PASS, PASSED, DRAINABLE),
+    ("matching tags", |w| { volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]); disk(w, "worker2")["tags"] = json!(["a", "ssd"]); }, start, PASS, PASSED, ALL_READY),
     ("tags that need a selector", |w| { setting(w, "allow-empty-node-selector-volume", "false"); member(w, "worker2")["spec"]["tags"] = json!(["ssd"]); }, start, BLOCK, STUCK, "allow-empty-node-selector-volume"),
     ("the instance manager cannot return", |w| setting(w, "system-managed-components-node-selector", "storage:yes"), start, BLOCK, STUCK, "labels that worker2 has"),
-    ("it can", |w| setting(w, "system-managed-components-node-selector", "node-role.kubernetes.io/etcd: true"), start, PASS, PASSED, DRAINABLE),
-    ("too many retries, but room for a new replica", |w| replica(w, "pvc-a", "worker2")["spec"]["rebuildRetryCount"] = json!(5), start, PASS, PASSED, DRAINABLE),
+    ("it can", |w| setting(w, "system-managed-components-node-selector", "node-role.kubernetes.io/etcd: true"), start, PASS, PASSED, ALL_READY),
+    ("too many retries, but room for a new replica", |w| replica(w, "pvc-a", "worker2")["spec"]["rebuildRetryCount"] = json!(5), start, PASS, PASSED, ALL_READY),
     ("v2 without reuse or room", |w| { volume(w, "pvc-a")["spec"]["dataEngine"] = json!("v2"); space(w, "worker2", 60, 99); }, start, BLOCK, STUCK, "fast-replica-rebuild-enabled"),
-    ("replicas may share a node", |w| { scheduling_off(w); setting(w, "replica-soft-anti-affinity", "true"); }, start, PASS, PASSED, DRAINABLE),
+    ("replicas may share a node", |w| { scheduling_off(w); setting(w, "replica-soft-anti-affinity", "true"); }, start, PASS, PASSED, ALL_READY),
     ("but not a disk", |w| { scheduling_off(w); setting(w, "replica-soft-anti-affinity", "true"); setting(w, "replica-disk-soft-anti-affinity", "false"); }, start, BLOCK, STUCK, "no spare node"),
-    ("a spare node", |w| space(spare(w), "worker4", 90, 96), start, PASS, PASSED, "will allow the drain"),
+    ("a spare node", |w| space(spare(w), "worker4", 90, 96), start, PASS, PASSED, "instance managers and disks are healthy"),
     ("it has room for one of two volumes", |w| space(spare(w), "worker4", 90, 97), start, BLOCK, STUCK, "storage-over-provisioning-percentage"),
     ("the data would fill it", |w| { space(spare(w), "worker4", 26, 0); volume(w, "pvc-a")["status"]["actualSize"] = json!(GIB); }, start, BLOCK, STUCK, "storageAvailable of Node longhorn-system/worker4"),
     ("it is cordoned", |w| spare(w).named(SourceId::Nodes, "worker4")["spec"]["unschedulable"] = json!(true), start, BLOCK, STUCK, "spec.unschedulable"),
     ("it has a block disk", |w| disk(spare(w), "worker4")["diskType"] = json!("block"), start, BLOCK, STUCK, "diskType"),
     ("it is in a used zone", |w| setting(spare(w), "replica-zone-soft-anti-affinity", "false"), start, BLOCK, STUCK, "replica-zone-soft-anti-affinity"),
-    ("it is in its own zone", |w| { setting(spare(w), "replica-zone-soft-anti-affinity", "false"); member(w, "worker4")["status"]["zone"] = json!("b"); }, start, PASS, PASSED, "will allow the drain"),
+    ("it is in its own zone", |w| { setting(spare(w), "replica-zone-soft-anti-affinity", "false"); member(w, "worker4")["status"]["zone"] = json!("b"); }, start, PASS, PASSED, "instance managers and disks are healthy"),
     ("an eviction needs a rebuild", |w| {
         setting(spare(w), "node-drain-policy", "block-for-eviction");
         setting(w, "concurrent-replica-rebuild-per-node-limit", "0");
@@ -128,7 +128,7 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
         setting(w, "kubernetes-cluster-autoscaler-enabled", "true");
         without_budget(w, "worker1");
         without_budget(w, "worker3");
-    }, start, PASS, PASSED, DRAINABLE),
+    }, start, PASS, PASSED, ALL_READY),
     ("a DaemonSet's volume", |w| user(w, daemon("agent-x", "agent")), start, BLOCK, STAYS,
         "volume pvc-b (media/pvc-b) stays attached, because pod media/agent-x belongs to a DaemonSet"),
     ("without a drain", |w| user(w, daemon("agent-x", "agent")), cordon_only, PASS, PASSED, ALL_READY),
@@ -137,11 +137,11 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
         user(w, daemon("pvc", "agent"));
         w.named(SourceId::TargetPods, "pvc")["spec"]["volumes"] = json!([{"name": "b", "ephemeral": {}}]);
     }, start, BLOCK, STAYS, "pod media/pvc"),
-    ("an evicted pod's volume", |w| user(w, pod("web-0")), start, PASS, PASSED, DRAINABLE),
+    ("an evicted pod's volume", |w| user(w, pod("web-0")), start, PASS, PASSED, ALL_READY),
     ("a skipped pod's volume", |w| user(w, pod("web-0")), skip_web, BLOCK, STAYS, "is skipped by the drain"),
     ("the instance manager is skipped too", |w| {
         user(w, pod("web-0"));
         w.of(SourceId::TargetPods).push(pod("manager"));
         w.named(SourceId::TargetPods, "manager")["metadata"]["labels"]["longhorn.io/component"] = json!("instance-manager");
-    }, skip_web, PASS, PASSED, DRAINABLE),
+    }, skip_web, PASS, PASSED, ALL_READY),
 ];

@@ -2,7 +2,33 @@
 
 use super::*;
 
+const ONE_DEGRADED: &str =
+    "2 of 3 Longhorn volumes healthy (2 attached); 1 degraded only because of a node under maintenance";
+
 pub(super) const HANDOVER: &[Row] = &[
+    (
+        "the engine of a moved volume has not been polled yet",
+        |w| {
+            w.at(Moment::Handover);
+            w.fail("pvc-a", "worker2", 3);
+            w.status("pvc-a")["robustness"] = json!("unknown");
+            w.engine("pvc-a")["replicaModeMap"] = json!(null);
+        },
+        BLOCK,
+        Reason::LonghornVolumeRobustnessUnknown,
+        "volume pvc-a (media/pvc-a) is attached, and its robustness is unknown",
+    ),
+    (
+        "degraded by the target, and the engine has no modes",
+        |w| {
+            w.at(Moment::Handover);
+            w.fail("pvc-a", "worker2", 3);
+            w.engine("pvc-a")["replicaModeMap"] = json!({});
+        },
+        BLOCK,
+        Reason::LonghornVolumeRobustnessUnknown,
+        "volume pvc-a (media/pvc-a) is attached, but its engine has not reported the state of its replicas",
+    ),
     (
         "after a drain: the target's replicas have failed, the others are healthy",
         |w| {
@@ -12,7 +38,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        PASS_MESSAGE,
+        "1 of 3 Longhorn volumes healthy (2 attached); 2 degraded only because of a node under maintenance",
     ),
     (
         "with a replacement that has no place",
@@ -25,7 +51,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        PASS_MESSAGE,
+        ONE_DEGRADED,
     ),
     (
         "a replica elsewhere has failed too",
@@ -79,7 +105,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        PASS_MESSAGE,
+        ONE_DEGRADED,
     ),
     (
         "stuck in attaching after the drain",

@@ -225,6 +225,23 @@ pub(super) const OPERATIONS: &[Row] = &[
         "volume pvc-a (media/pvc-a) has been detaching for 6m40s and is stuck (limit 5m)",
     ),
     (
+        "detached between two attempts to attach",
+        |w| w.request("pvc-c", 54),
+        BLOCK,
+        Reason::LonghornVolumeInTransition,
+        "volume pvc-c (media/pvc-c) is detached, but has been waiting to attach to worker3 for 54s",
+    ),
+    (
+        "detached after its engine failed",
+        |w| {
+            w.request("pvc-c", 54);
+            w.status("pvc-c")["robustness"] = json!("faulted");
+        },
+        BLOCK,
+        Reason::LonghornVolumeInTransition,
+        "volume pvc-c (media/pvc-c) is detached, but has been waiting to attach to worker3 for 54s: its engine failed",
+    ),
+    (
         "creating",
         |w| w.status("pvc-c")["state"] = json!("creating"),
         BLOCK,

@@ -224,7 +224,7 @@ pub(super) const DETACHED: &[Row] = &[
         BLOCK,
         Reason::LonghornDetachedIncomplete,
         "volume pvc-c (media/pvc-c) is detached with 1 of 3 replicas healthy, all on worker2: it cannot rebuild \
-         until attached",
+         until attached; node-drain-policy block-if-contains-last-replica also blocks the drain",
     ),
     (
         "detached and faulted",
