@@ -1359,6 +1359,37 @@ spec:
                 default: false
                 description: Whether the boot ID must change. Fixed when the run starts.
                 type: boolean
+              regressions:
+                description: >-
+                  Problems at the end of the run that are new or worse since its start. The list
+                  can be truncated.
+                items:
+                  description: >-
+                    A problem at the end of a run that did not exist at its start, or has become
+                    worse.
+                  properties:
+                    gate:
+                      default: ""
+                      description: ID of the gate that found it.
+                      type: string
+                    message:
+                      default: ""
+                      description: A human-readable description.
+                      type: string
+                    needs:
+                      default: ""
+                      description: What is needed to resolve it.
+                      type: string
+                    object:
+                      default: ""
+                      description: The object, as `Kind namespace/name`.
+                      type: string
+                    reason:
+                      default: ""
+                      description: The PascalCase reason.
+                      type: string
+                  type: object
+                type: array
               returnedAt:
                 description: When maint observed that the node had returned.
                 nullable: true
@@ -1367,6 +1398,21 @@ spec:
                 description: When the current phase started, RFC 3339 UTC.
                 nullable: true
                 type: string
+              storageWait:
+                description: Set while a pending request waits for Longhorn to become healthy and stay so.
+                nullable: true
+                properties:
+                  blockedAt:
+                    default: ""
+                    description: >-
+                      A time at which Longhorn blocked the request. A run that settles later ends the
+                      wait.
+                    type: string
+                  clearSince:
+                    description: Since when Longhorn's gates have passed.
+                    nullable: true
+                    type: string
+                type: object
               strategy:
                 description: "`cordon-only` or `drain`. Fixed when the run starts."
                 type: string

@@ -7,6 +7,7 @@ use maint_core::api::record::{Maintenance, OperatorCommand};
 use maint_core::api::{Outcome, Phase};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
+use maint_core::text::sanitize;
 use maint_engine::controller::Records as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -269,7 +270,12 @@ fn print_result(session: &Session, common: &Common, record: &Maintenance) -> any
     }
     let name = record.name().to_owned();
     match record.phase() {
-        Phase::Succeeded => return Ok(Exit::Success),
+        Phase::Succeeded => {
+            if let Some(regression) = record.status.as_ref().and_then(|status| status.regressions.first()) {
+                terminal::stderr(&format!("{}\n", sanitize(&regression.next_step().to_string())))?;
+            }
+            return Ok(Exit::Success);
+        }
         Phase::Held => terminal::stderr(&held_hints(record, &name))?,
         _ => terminal::stderr(&format!("see: maint show {name}\n"))?,
     }

@@ -3,7 +3,7 @@
 use maint_core::api::record::{Maintenance, MaintenanceReport};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Lease, Observation};
-use maint_core::health::{HealthInput, Level, SOURCES};
+use maint_core::health::{HealthInput, Level, SOURCES, regression_sources};
 use maint_core::jiff::Timestamp;
 use maint_engine::execute::WriteError;
 
@@ -32,6 +32,13 @@ impl Observed {
         let mut errors = Vec::new();
         let records = keep(records, facts.maintenances.known().map(|_| "Maintenances"), &mut errors);
         let reports = keep(reports, facts.maintenance_reports.known().map(|_| "reports"), &mut errors);
+        let mut sources = regression_sources(&records);
+        let facts = if sources.is_empty() {
+            facts
+        } else {
+            sources.extend(SOURCES);
+            Box::pin(session.facts(&Vec::from_iter(sources))).await
+        };
         Self { facts, lease, records, reports, errors, now: session.now(), lacks_crds }
     }
 

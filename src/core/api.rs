@@ -22,7 +22,7 @@ pub(crate) use catalog::gate_table;
 pub use catalog::{GateId, Reason};
 pub use crds::crds;
 pub use custom::{CustomId, InternedName};
-pub use finding::{Evidence, Finding, Status};
+pub use finding::{Evidence, Finding, FindingPart, Status};
 pub use gate::names;
 pub use gate::{Moment, Policy, Strategy, Trigger, UnknownName};
 pub use lenient::Lenient;

@@ -55,6 +55,7 @@ pub(crate) use support::drain::is_action_pod;
 #[cfg(test)]
 pub(crate) use support::drain::testing as drain_testing;
 pub use support::follow_up;
+pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
 pub(crate) use support::{clocks, nodes, parallel, reading};
 pub use workloads::daemon_sets_of;

@@ -5,6 +5,7 @@
 mod delivery;
 mod lock;
 mod nodes;
+mod regressions;
 mod requests;
 mod runs;
 mod service;
@@ -22,6 +23,7 @@ use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
 
 pub use lock::holder_level;
+pub use regressions::regression_sources;
 pub use service::{halt, is_leading};
 
 /// The sources that [`assess`] reads from the facts.
@@ -95,6 +97,8 @@ crate::api::names! {
         NotDelivered = "not-delivered",
         /// A reboot request is older than `[monitor] overdue_days`.
         RebootOverdue = "reboot-overdue",
+        /// A problem appeared during a run and still exists, such as a volume that lost a replica.
+        RunLeftProblem = "run-left-problem",
         /// A node keeps failing, or requests a reboot again after each run.
         NodeRepeats = "node-repeats",
         /// A run or a request waits for the user.
@@ -155,7 +159,7 @@ impl Health {
 /// The input of [`assess`].
 #[derive(Debug, Clone, Copy)]
 pub struct HealthInput<'a> {
-    /// The [`SOURCES`].
+    /// The [`SOURCES`] and the [`regression_sources`].
     pub facts: &'a Facts,
     /// The leader's Lease; absent if it does not exist.
     pub lease: &'a Observation<Lease>,
@@ -196,6 +200,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     if problems.is_empty() {
         problems = runs::blocked(input);
     }
+    problems.extend(regressions::problems(input));
     problems.extend(requests::problems(input));
     problems.extend(unattended::warnings(input));
     problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), problem.kind));

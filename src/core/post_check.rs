@@ -272,7 +272,17 @@ fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &
 
 fn line(id: &'static str, finding: Finding) -> CheckEntry {
     // Without `..`, so that a new field cannot be forgotten.
-    let Finding { gate: _, status, reason, message, evidence, evidence_left_out, observed_at: _, since, outlook: _ } =
-        finding;
+    let Finding {
+        gate: _,
+        status,
+        reason,
+        message,
+        evidence,
+        evidence_left_out,
+        observed_at: _,
+        since,
+        outlook: _,
+        parts: _,
+    } = finding;
     CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until: None }
 }

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use maint_core::api::{Moment, Status};
-use maint_core::gates::GATES;
+use maint_core::gates::{GATES, regressions};
 use serde::de::DeserializeOwned;
 
 use self::fixture::{Fixture, RawFixture, format_finding};
@@ -69,12 +69,15 @@ fn healthy_fixtures_pass() {
             let findings = fixture.evaluation(target, fixture.moment).findings();
             passed.extend(findings.iter().filter(|one| one.status == Status::Pass).map(|one| one.gate));
             let mut found = fixture.differences(&findings);
-            // A cluster in which a run can start must also let it finish.
+            // A cluster in which a run can start must also let it finish, and without a change nothing is new.
             if at_rest && found.is_empty() {
                 let after = fixture.evaluation(target, Moment::Settle).findings();
                 found.extend(
                     after.iter().filter(|one| one.blocks()).map(|one| format!("at settle {}", format_finding(one))),
                 );
+                let baseline: Vec<_> = findings.into_iter().filter(|one| one.status > Status::Pass).collect();
+                let new = regressions(&baseline, None, &after).into_iter();
+                found.extend(new.map(|(gate, part)| format!("{gate} blames the run for: {}", part.message)));
             }
             failures.extend(found.iter().map(|what| format!("{} ({target}): {what}", fixture.name)));
         }

@@ -323,6 +323,7 @@ mod tests {
             message: message.to_owned(),
             evidence,
             evidence_left_out: 0,
+            parts: Vec::new(),
             outlook: None,
             observed_at: Some(now()),
             since: (status == Status::Block).then(|| "2026-11-30T01:23:45Z".parse().expect("a time")),

@@ -80,6 +80,21 @@ impl FindingRecord {
     }
 }
 
+/// One of the problems that a finding summarizes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FindingPart {
+    /// The reason.
+    pub reason: Reason,
+    /// The message of this problem alone.
+    pub message: String,
+    /// The first piece of its evidence, which identifies it.
+    pub evidence: Option<Evidence>,
+    /// When it started, if the API reports that.
+    pub since: Option<Timestamp>,
+    /// How to resolve it.
+    pub outlook: Remediation,
+}
+
 /// The result of one gate for one node at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -106,6 +121,9 @@ pub struct Finding {
     /// How to resolve the problem, or `None` if there is no problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Remediation>,
+    /// At moment `settle`: each problem, worst first, to compare it with the start of the run. It is not stored.
+    #[serde(skip)]
+    pub parts: Vec<FindingPart>,
 }
 
 impl Finding {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::record::{Maintenance, MaintenanceSpec, MaintenanceStatus};
+use super::record::{Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
 use super::{Action, Outcome, Phase, Reason};
 use crate::text::quoted;
 
@@ -49,13 +49,25 @@ impl Maintenance {
     }
 }
 
+impl Regression {
+    /// The step that leads to the remedy.
+    pub fn next_step(&self) -> NextStep {
+        NextStep::required("Fix the new problem; see", explain(quoted(&self.reason)))
+    }
+}
+
 /// The commands that apply to the run `name` in this status. The first is the one that helps, and the others are
 /// alternatives. The list is empty if there is nothing to do.
 pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus) -> Vec<NextStep> {
     let run = Subject { name: quoted(name), node: quoted(&spec.node_name), spec, status };
     match status.phase.effective() {
         Phase::Held => run.held(),
-        Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.finished(),
+        Phase::Succeeded | Phase::Failed | Phase::Cancelled => {
+            let mut steps = run.finished();
+            steps.extend(status.regressions.first().map(Regression::next_step));
+            steps.sort_by_key(|step| !step.required);
+            steps
+        }
         _ if status.halted_since.is_some() => vec![NextStep::required("To continue after the halt", "maint unhalt")],
         Phase::Pending => run.pending().into_iter().collect(),
         Phase::Returning => run.returning().into_iter().collect(),

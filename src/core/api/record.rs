@@ -12,7 +12,9 @@ mod dns;
 mod hook;
 mod incident;
 mod outbox;
+mod regression;
 mod report;
+mod stability;
 
 use crate::api::{Action, Lenient, Phase, Strategy, Time, Trigger};
 use kube_derive::CustomResource;
@@ -29,9 +31,11 @@ pub use dns::{DnsEvent, DnsRecord};
 pub use hook::{HeldFrom, HookRecord, HookStage, HookState, HookStepRecord};
 pub use incident::{Incident, IncidentKind};
 pub use outbox::{Content, OutboxEntry, PendingDelivery};
+pub use regression::Regression;
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitRecord, WindowSpan,
 };
+pub use stability::StorageWait;
 
 /// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
 pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
@@ -203,6 +207,9 @@ pub struct MaintenanceStatus {
     /// What kept a pending unattended request from starting in the latest window.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waited: Option<WaitRecord>,
+    /// Set while a pending request waits for Longhorn to become healthy and stay so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub storage_wait: Option<StorageWait>,
     /// In mode `approve`: whether the request is approved, and for what.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalRecord>,
@@ -313,6 +320,9 @@ pub struct MaintenanceStatus {
     /// Problems that did not block the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// Problems at the end of the run that are new or worse since its start. The list can be truncated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub regressions: Vec<Regression>,
     /// Notifications, queued in the same write as the change that they report.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outbox: Vec<OutboxEntry>,

@@ -22,7 +22,7 @@ pub struct RunSettings {
     pub sweeps: i64,
     /// Minimum interval between sweeps that are counted.
     pub sweep_interval_seconds: i64,
-    /// How long the cluster must stay healthy before the run ends.
+    /// How long the cluster must stay healthy before the run ends, and Longhorn after it has blocked a request.
     pub settle_for_seconds: i64,
     /// Maximum number of concurrent eviction requests, 1 to 256. Terminating and waiting pods do not count.
     pub parallel_evictions: usize,

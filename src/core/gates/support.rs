@@ -12,4 +12,5 @@ pub(super) mod longhorn_settings;
 pub(crate) mod nodes;
 pub(crate) mod parallel;
 pub(crate) mod reading;
+pub(super) mod regressions;
 pub(super) mod storage;

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::persist::records_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, approval, grant, kured_commit, queue, sentinel, waited};
+use super::{Effect, approval, grant, kured_commit, queue, sentinel, stability, waited};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
 use crate::api::{
     Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
@@ -84,6 +84,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         approval::ask(run, window, &findings);
     }
     let changed = run.store_findings(&findings);
+    stability::observe(run, &findings);
     if let Some(worst) = Run::worst(&findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
         // A message that contains an age would change on every poll and cause a write each time.
@@ -106,6 +107,9 @@ pub(super) fn step(run: &mut Run<'_>) {
         LeaderPosition::Waits => return wait_for_other_replica(run),
         LeaderPosition::Elsewhere | LeaderPosition::Alone | LeaderPosition::Stuck => {}
     }
+    if let Some(end) = stability::wait_ends(run) {
+        return wait_for_storage(run, end);
+    }
     if !run.has_finalizer() {
         run.emit(Effect::AddFinalizer);
         run.requeue_in(0);
@@ -118,6 +122,20 @@ fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
     run.status.green_since = None;
     run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
     wait_or_time_out(run, why);
+}
+
+/// The request keeps its place in the queue meanwhile.
+fn wait_for_storage(run: &mut Run<'_>, end: Timestamp) {
+    let time = crate::text::duration(run.settings().settle_for_seconds);
+    let why = format!("Longhorn has recovered and must stay healthy for {time}, until {end}");
+    let message = format!("{WAITS}{why}");
+    if run.status.message != message {
+        run.note(message.as_str());
+        run.status.message = message;
+    }
+    wait_or_time_out(run, &why);
+    run.requeue_in(POLL_SECONDS);
+    run.wake_at = run.wake_at.min(end);
 }
 
 /// Nothing in the cluster changes when a soak ends, so no watch reports it.
@@ -280,6 +298,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
     });
     run.status.window = start_window(run);
     run.status.waited = None;
+    run.status.storage_wait = None;
     run.status.baseline = records_of(findings);
     run.store_overridden();
     if let Some((before, broken)) = run.matrix_line() {

@@ -81,6 +81,7 @@ pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
             Some(Remediation { needs: stored.needs.clone(), heals: stored.heals.parse().ok()?, wait_ends })
         }),
         observed_at: None,
+        parts: Vec::new(),
         since: record.since.as_ref().and_then(Time::instant),
     })
 }

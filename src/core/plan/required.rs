@@ -95,6 +95,10 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
             sources.extend(super::storage::sources(settings));
         }
     }
+    if phase == Phase::BackingOut && record.status.as_ref().is_some_and(|status| status.drain.is_some()) {
+        // The result names the volumes that lost a replica during the drain.
+        sources.extend(super::storage::gate(settings).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));
+    }
     let had_canary = record.status.as_ref().is_some_and(|status| status.canary.is_some());
     if had_canary || (settings.canary.enabled && phase == Phase::Verifying) {
         sources.insert(SourceId::CanaryPods);

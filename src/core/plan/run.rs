@@ -219,6 +219,11 @@ impl<'a> Run<'a> {
         findings
     }
 
+    /// The findings of this step's last evaluation, if it was of this moment.
+    pub(super) fn evaluated_at(&self, moment: Moment) -> Option<&[Finding]> {
+        self.evaluated.as_ref().filter(|(at, _)| *at == moment).map(|(_, findings)| findings.as_slice())
+    }
+
     /// Calls a gate function with this run's gate input.
     pub(super) fn with_gate_input<T>(&self, moment: Moment, evaluate: impl FnOnce(&GateInput<'_>) -> T) -> T {
         let (scope, run) = (self.scope(), self.context());

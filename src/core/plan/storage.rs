@@ -20,7 +20,8 @@ pub(super) enum Recheck {
     Blocked(Box<Finding>),
 }
 
-fn gate(settings: &Settings) -> Option<&'static GateSpec> {
+/// Gate `longhorn-volumes`, unless it is off.
+pub(super) fn gate(settings: &Settings) -> Option<&'static GateSpec> {
     gates::spec_of(GateId::LonghornVolumes).filter(|gate| gate.policy(settings) != Policy::Off)
 }
 

@@ -3,7 +3,7 @@
 use super::Effect;
 use super::persist::record_of;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
-use super::{canary, lock, preflight, sentinel};
+use super::{canary, lock, preflight, regressions, sentinel};
 use crate::api::record::{FindingRecord, TimelineEntry};
 use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, after};
 use crate::config::Severity;
@@ -165,9 +165,11 @@ impl Run<'_> {
     /// Ends the run and queues the final notification.
     pub(super) fn end(&mut self, phase: Phase, outcome: &str, why: impl Into<String>) {
         let why = why.into();
+        let new_problems = regressions::record(self);
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);
-        self.enter(phase, why.clone());
+        self.enter(phase, why.as_str());
+        self.status.message.push_str(&new_problems);
         self.status.findings = findings;
         self.notify_ended(phase, &why);
     }

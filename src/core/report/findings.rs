@@ -44,8 +44,18 @@ pub struct FindingReport {
 impl From<Finding> for FindingReport {
     fn from(finding: Finding) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
-        let Finding { gate, status, reason, message, evidence, evidence_left_out, observed_at, since, outlook } =
-            finding;
+        let Finding {
+            gate,
+            status,
+            reason,
+            message,
+            evidence,
+            evidence_left_out,
+            observed_at,
+            since,
+            outlook,
+            parts: _,
+        } = finding;
         let explained = matches!(status, Status::Block | Status::Unknown | Status::Warn);
         Self {
             id: gate,

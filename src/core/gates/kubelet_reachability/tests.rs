@@ -503,6 +503,7 @@ fn overridden(server: &str, node: &str) -> Finding {
             "green",
         )],
         evidence_left_out: 0,
+        parts: Vec::new(),
         outlook: None,
         observed_at: None,
         since: None,

@@ -588,6 +588,7 @@ fn settle_requires_the_lock_to_be_released() {
         message: String::new(),
         evidence: vec![evidence],
         evidence_left_out: 0,
+        parts: Vec::new(),
         outlook: None,
         observed_at: None,
         since: None,

@@ -346,6 +346,7 @@ fn baseline(field: &str) -> Finding {
         message: "overridden".into(),
         evidence: vec![Evidence::new("Node worker3", field, "True", "False")],
         evidence_left_out: 0,
+        parts: Vec::new(),
         outlook: None,
         observed_at: None,
         since: None,

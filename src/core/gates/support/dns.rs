@@ -392,7 +392,8 @@ pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) ->
         return finding;
     }
     let message = format!("no worse than at the start: {}", finding.message);
-    Finding { status: Status::Warn, message, ..finding }
+    // Its evidence can name other pods than the baseline does, but none of its problems is new.
+    Finding { status: Status::Warn, message, parts: Vec::new(), ..finding }
 }
 
 fn is_no_worse(then: &Evidence, now: &Evidence) -> bool {

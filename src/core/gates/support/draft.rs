@@ -4,7 +4,9 @@ mod exemptions;
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Finding, GateId, Reason, Remediation, SelfResolving, SourceId, Status};
+use crate::api::{
+    Evidence, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
+};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::gates::GateInput;
 use crate::matrix::time_allowance;
@@ -194,14 +196,21 @@ impl<'a> Draft<'a> {
                 worst.since,
             ),
         };
+        let outlook_of = |problem: &Problem| {
+            let remediation = problem.remediation.clone().unwrap_or_else(|| Remediation::of(problem.reason));
+            remediation.aged(self.gate, problem.since, self.input.now)
+        };
         // If anything blocks, warnings do not contribute to the remediation.
-        let relevant = self.problems.iter_mut().filter(|problem| problem.status >= status.min(Status::Unknown));
-        let remediations: Vec<Remediation> = relevant
-            .map(|problem| {
-                let remediation = problem.remediation.take().unwrap_or_else(|| Remediation::of(problem.reason));
-                remediation.aged(self.gate, problem.since, self.input.now)
-            })
-            .collect();
+        let relevant = self.problems.iter().filter(|problem| problem.status >= status.min(Status::Unknown));
+        let remediations: Vec<Remediation> = relevant.map(outlook_of).collect();
+        let part_of = |problem: &Problem| FindingPart {
+            reason: problem.reason,
+            message: problem.message.clone(),
+            evidence: problem.evidence.first().cloned(),
+            since: problem.since,
+            outlook: outlook_of(problem),
+        };
+        let parts = self.problems.iter().filter(|_| self.input.moment == Moment::Settle).map(part_of).collect();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();
         let evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         evidence.truncate(Finding::MAX_EVIDENCE);
@@ -216,6 +225,7 @@ impl<'a> Draft<'a> {
             observed_at: self.observed_at,
             since,
             outlook: Remediation::combine(&remediations),
+            parts,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
+use crate::api::record::Regression;
 use crate::api::{MessageKind, NextStep, Reason, approve_command};
 use crate::config::Severity;
 use crate::notification::{Notification, clauses, earlier_hold, kernel_change};
@@ -47,6 +48,14 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
     groups
 }
 
+/// What the runs left worse than they found it, with the node of each run.
+fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
+    results.runs.iter().flat_map(|run| {
+        let found = run.record.status.iter().flat_map(|status| &status.regressions);
+        found.map(|regression| (run.reported.node.as_str(), regression))
+    })
+}
+
 /// The verdict line of the status.
 pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdict: WindowVerdict) -> String {
     let part = |(result, nodes): (NodeResult, Vec<&str>)| {
@@ -57,6 +66,8 @@ pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
     if parts.is_empty() {
         parts.push("no maintenance was requested".to_owned());
     }
+    let new_problems = regressions(results).count();
+    parts.extend((new_problems > 0).then(|| count(new_problems, "new problem")));
     let mode = match (verdict, results.skipped.first()) {
         (WindowVerdict::Observed, None) => "observe mode started no run; ".to_owned(),
         (WindowVerdict::Observed, Some(oldest)) => {
@@ -92,6 +103,8 @@ pub(super) fn notification(
     let (verified, others): (Vec<&WindowRun<'_>>, Vec<&WindowRun<'_>>) =
         runs.iter().copied().partition(|run| NodeResult::of(&run.reported) == NodeResult::Verified);
     let mut lines: Vec<String> = others.iter().copied().map(run_line).collect();
+    let new_problem = |(node, regression): (&str, &Regression)| format!("new since the run of {node}: {regression}");
+    lines.extend(regressions(results).take(MAX_NOTIFIED / 2).map(new_problem));
     // The line of a run that did not succeed also explains why its node is waiting again.
     let has_line = |one: &&Skipped| others.iter().any(|run| run.reported.node == one.reported.node);
     lines.extend(cause_lines(results.skipped.iter().filter(|one| !has_line(one))));
@@ -112,8 +125,9 @@ pub(super) fn notification(
     let unapproved: Vec<String> = unapproved.map(|one| one.reported.node.clone()).collect();
     let approve =
         (!unapproved.is_empty()).then(|| NextStep::optional("For the next window", approve_command(&unapproved)));
-    let step = step.into_iter().chain(of_stuck).chain(approve).min_by_key(|step| !step.required);
-    let is_problem = verdict == WindowVerdict::Attention || stuck.is_some();
+    let repair = regressions(results).next().map(|(_, regression)| regression.next_step());
+    let is_problem = verdict == WindowVerdict::Attention || stuck.is_some() || repair.is_some();
+    let step = step.into_iter().chain(repair).chain(of_stuck).chain(approve).min_by_key(|step| !step.required);
     let severity = if is_problem { Severity::Warning } else { Severity::Info };
     let report = Notification::new(MessageKind::Report, severity, headline(results))
         .lines(lines)

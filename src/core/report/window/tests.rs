@@ -114,6 +114,26 @@ fn a_window_without_runs_is_reported() {
 }
 
 #[test]
+fn a_new_problem_makes_the_report_a_warning() {
+    let mut run = started_run("n1", "01:10:00", "Succeeded", "Proven");
+    run.status.get_or_insert_default().regressions = vec![crate::api::record::Regression {
+        reason: "LonghornDetachedIncomplete".into(),
+        message: "volume data lacks a replica".into(),
+        needs: "a rebuild".into(),
+        ..Default::default()
+    }];
+    let expected = [
+        "done warning: 1 node maintained and verified (n1); 1 new problem",
+        "window report: n1 verified",
+        "new since the run of n1: volume data lacks a replica; needs a rebuild",
+    ];
+    let records = [run];
+    assert_eq!(summary("auto", &records)[..3], expected);
+    let content = report("auto", &records).outbox.remove(0).content.expect("content");
+    assert_eq!((content.needs_action, content.command.as_str()), (true, "maint explain LonghornDetachedIncomplete"));
+}
+
+#[test]
 fn each_node_counts_once_with_its_last_run() {
     let records = [
         started_run("n1", "01:05:00", "Failed", "DrainDeadline"),

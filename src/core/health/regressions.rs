@@ -1,0 +1,93 @@
+//! Problems that a finished run left behind, for as long as they last.
+//!
+//! The gate that found a problem is evaluated again. If that is not possible, because it needs a probe, the run itself
+//! or a permission that the user lacks, the problem counts for a day.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::{DAY, HealthInput, Level, Problem, ProblemKind};
+use crate::api::record::{FindingRecord, Maintenance, Regression};
+use crate::api::{Finding, GateId, Moment, SourceId, Status};
+use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE};
+use crate::notification::started_at;
+use crate::post_check::{PostCheckInput, evaluate_at_settle};
+
+/// A regression that no later run has shown to be over.
+struct Open<'a> {
+    regression: &'a Regression,
+    record: &'a Maintenance,
+    ended: Option<Timestamp>,
+}
+
+/// The latest regression of each object.
+fn open(records: &[Maintenance]) -> Vec<Open<'_>> {
+    let statuses = || records.iter().filter_map(|record| Some((record, record.status.as_ref()?)));
+    let mut all = Vec::new();
+    for (record, status) in statuses() {
+        let ended = status.step_started_at.as_ref().and_then(crate::api::Time::instant);
+        all.extend(status.regressions.iter().map(|regression| Open { regression, record, ended }));
+    }
+    all.sort_by_key(|one| std::cmp::Reverse(one.ended));
+    let mut seen = BTreeSet::new();
+    all.retain(|&Open { regression, ended, .. }| {
+        let has_it = |finding: &FindingRecord| {
+            let names_it = finding.evidence.iter().any(|evidence| evidence.object == regression.object);
+            finding.gate == regression.gate && (names_it || finding.evidence_left_out.is_some())
+        };
+        seen.insert((&regression.gate, &regression.object))
+            && statuses().all(|(_, later)| started_at(later) <= ended || later.baseline.iter().any(has_it))
+    });
+    all
+}
+
+/// The gate of a regression, if lists of objects are enough to evaluate it.
+fn gate_of(regression: &Regression) -> Option<&'static GateSpec> {
+    let is_probe = |source| matches!(source, SourceId::Matrix | SourceId::ApiServers);
+    let gate = gates::spec_of(regression.gate.parse().ok()?)?;
+    (gate.id != GateId::Workloads && !gate.reads_at(Moment::Settle).any(is_probe)).then_some(gate)
+}
+
+/// The further sources that show whether the problems that runs left behind still exist. Usually there are none.
+pub fn regression_sources(records: &[Maintenance]) -> BTreeSet<SourceId> {
+    let gates = open(records).into_iter().filter_map(|one| gate_of(one.regression));
+    gates.flat_map(|gate| gate.reads_at(Moment::Settle)).collect()
+}
+
+/// One problem for each run that has a lasting regression.
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    let HealthInput { facts, settings, now, .. } = *input;
+    let request = PostCheckInput { facts, settings, nodes: &[], is_dump: false, now };
+    let mut findings = BTreeMap::new();
+    let mut by_run: BTreeMap<&str, Problem> = BTreeMap::new();
+    for one in open(input.records) {
+        let finding = gate_of(one.regression).and_then(|gate| {
+            findings.entry(gate.id).or_insert_with(|| evaluate_at_settle(&request, gate.id, NO_NODE)).as_ref()
+        });
+        let Some(current) = current(input, &one, finding) else { continue };
+        let problem = by_run.entry(one.record.name()).or_insert_with(|| {
+            let summary = format!("DEGRADED since the run of {}", one.record.spec.node_name);
+            Problem::new(ProblemKind::RunLeftProblem, Level::Warning, summary, current.next_step()).since(one.ended)
+        });
+        problem.details.push(current.to_string());
+    }
+    by_run.into_values().collect()
+}
+
+/// The regression as it is now, or `None` if it no longer counts.
+fn current(input: &HealthInput<'_>, open: &Open<'_>, finding: Option<&Finding>) -> Option<Regression> {
+    let stored = open.regression.clone();
+    let parts = || finding.iter().flat_map(|finding| &finding.parts);
+    if let Some(part) = parts().find(|part| part.evidence.as_ref().is_some_and(|one| one.object == stored.object)) {
+        let (reason, message, needs) = (part.reason.to_string(), part.message.clone(), part.outlook.needs.clone());
+        return Some(Regression { reason, message, needs, ..stored });
+    }
+    let is_checked = finding.is_some_and(|finding| finding.status != Status::NotApplicable)
+        && parts().all(|part| !COMMON_REASONS.contains(&part.reason));
+    let message = format!("{} (not checked again)", stored.message);
+    (!is_checked && !input.is_older(open.ended, DAY)).then_some(Regression { message, ..stored })
+}

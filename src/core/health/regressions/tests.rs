@@ -1,0 +1,72 @@
+//! A problem that a run left counts while it lasts.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::facts::{FailureKind, Observation};
+use crate::gates::testing::{World, ago, now};
+
+const VOLUME: &str = "Volume longhorn-system/pvc-c";
+
+fn run(age: i64, status: &Value) -> Maintenance {
+    let mut record = json!({
+        "metadata": {"name": format!("run-{age}")},
+        "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended"},
+        "status": status,
+    });
+    record["status"]["phase"] = json!("Succeeded");
+    record["status"]["stepStartedAt"] = json!(ago(age));
+    record["status"]["timeline"] = json!([{"at": ago(age + 300), "phase": "Cordoning", "message": ""}]);
+    serde_json::from_value(record).expect("a Maintenance")
+}
+
+fn lost_a_replica(age: i64) -> Maintenance {
+    let regression = json!({
+        "gate": "longhorn-volumes", "reason": "LonghornDetachedIncomplete", "object": VOLUME,
+        "message": "stored", "needs": "a rebuild",
+    });
+    run(age, &json!({"regressions": [regression]}))
+}
+
+fn details(records: &[Maintenance], is_incomplete: bool, is_readable: bool) -> Vec<String> {
+    let mut world = World::healthy().with_longhorn();
+    if is_incomplete {
+        world.named(SourceId::LonghornReplicas, "pvc-c-r-worker2")["spec"]["failedAt"] = json!(ago(600));
+    }
+    let mut case = world.case();
+    if !is_readable {
+        case.facts.longhorn_volumes =
+            Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: now() };
+    }
+    let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotAsked);
+    let found = problems(&HealthInput { facts, lease, records, reports: &[], errors: &[], settings, now: now() });
+    for problem in &found {
+        assert_eq!((problem.level, problem.summary.as_str()), (Level::Warning, "DEGRADED since the run of worker2"));
+        assert_eq!(problem.next.command, "maint explain LonghornDetachedIncomplete");
+    }
+    found.into_iter().flat_map(|problem| problem.details).collect()
+}
+
+#[test]
+fn a_regression_counts_while_it_lasts() {
+    const CURRENT: &str = "volume pvc-c (media/pvc-c) is detached with 2 of 3 replicas healthy: it cannot rebuild until \
+        attached; needs the volume to be attached until it is rebuilt, or offline-replica-rebuilding enabled";
+    let (recent, old) = ([lost_a_replica(60)], [lost_a_replica(9 * DAY)]);
+    assert_eq!(details(&old, true, true), [CURRENT]);
+    assert_eq!(details(&[lost_a_replica(DAY), lost_a_replica(60)], true, true), [CURRENT]);
+    assert!(details(&recent, false, true).is_empty());
+    assert_eq!(details(&recent, true, false), ["stored (not checked again); needs a rebuild"]);
+    assert!(details(&old, true, false).is_empty());
+}
+
+#[test]
+fn a_later_run_that_starts_without_the_problem_ends_it() {
+    let evidence = json!([{"object": VOLUME, "field": "", "value": "", "wanted": ""}]);
+    let finding =
+        json!({"gate": "longhorn-volumes", "status": "warn", "reason": "", "message": "", "evidence": evidence});
+    let with_it = [lost_a_replica(DAY), run(60, &json!({"baseline": [finding]}))];
+    assert!(regression_sources(&with_it).contains(&SourceId::LonghornReplicas));
+    assert_eq!(details(&with_it, true, true).len(), 1);
+    let without_it = [lost_a_replica(DAY), run(60, &json!({}))];
+    assert!(regression_sources(&without_it).is_empty() && details(&without_it, true, true).is_empty());
+}
