@@ -84,7 +84,7 @@ impl<'a> Watcher<'a> {
         Self {
             session,
             name: record.name().to_owned(),
-            follow,
+            follow: follow.with_settings(session.installation.is_configured().then_some(&session.settings.run)),
             screen: Screen::new(),
             interrupts,
             started: session.clock.instant(),

@@ -12,6 +12,7 @@ pub mod kured;
 pub mod silences;
 #[cfg(test)]
 mod testing;
+mod waiting;
 mod window;
 
 pub use findings::FindingReport;

@@ -69,6 +69,11 @@ impl FindingRecord {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
 
+    /// Whether its message says how far some work has come.
+    pub fn shows_progress(&self) -> bool {
+        self.reason == Reason::LonghornVolumeRebuilding.as_str()
+    }
+
     /// Whether it blocks until the user fixes something. A halt, a hold and the mode are the user's choice.
     pub fn needs_fix(&self) -> bool {
         let is_intended = matches!(

@@ -5,7 +5,7 @@ use super::persist::record_of;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use super::{canary, lock, preflight, regressions, sentinel};
 use crate::api::record::{FindingRecord, TimelineEntry};
-use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, after};
+use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, Trigger, after};
 use crate::config::Severity;
 use crate::mutant;
 
@@ -23,7 +23,7 @@ impl Run<'_> {
         self.wake_at = self.wake_at.min(after(self.input.now, seconds));
     }
 
-    /// Stores the findings that did not pass. Returns whether they changed.
+    /// Stores the findings that did not pass. Returns whether they changed in more than their text.
     pub(super) fn store_findings(&mut self, findings: &[Finding]) -> bool {
         let mut not_passed: Vec<&Finding> =
             findings.iter().filter(|finding| !matches!(finding.status, Status::Pass | Status::NotApplicable)).collect();
@@ -37,7 +37,13 @@ impl Run<'_> {
                     && new.outlook == old.outlook
                     && new.evidence.iter().map(|one| &one.object).eq(old.evidence.iter().map(|one| &one.object))
             });
-        if !same {
+        // Progress is worth a write for a run that a user may be following, but not for each request in the queue.
+        let is_followed = self.input.record.phase() != Phase::Pending || self.trigger() == Trigger::Manual;
+        let has_advanced = fresh
+            .iter()
+            .zip(&self.status.findings)
+            .any(|(new, old)| new.shows_progress() && new.message != old.message);
+        if !same || (is_followed && has_advanced) {
             self.status.findings = fresh;
         }
         !same

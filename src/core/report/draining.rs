@@ -1,7 +1,7 @@
 //! Derives the progress of a drain from the status, for following a run.
 
 use crate::api::Phase;
-use crate::api::record::Maintenance;
+use crate::api::record::{FindingRecord, Maintenance};
 use crate::text::sanitize;
 
 /// Marks a pod that waits for an earlier wave, whose name follows. See [`crate::drain::Wait`].
@@ -28,10 +28,13 @@ pub(super) type Key = (i64, Option<String>, Option<String>);
 impl Progress {
     /// The progress of a run in Draining.
     pub(super) fn of(record: &Maintenance) -> Option<Self> {
-        let drain = record.status.as_ref()?.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
+        let status = record.status.as_ref()?;
+        let drain = status.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
+        // No eviction is sent while a gate blocks, so the last responses are out of date.
+        let is_evicting = !status.findings.iter().any(FindingRecord::blocks);
         let behind = |line: &&String| line.contains(BEHIND);
         let wave = drain.waiting.iter().find(behind).and_then(|line| wave_of(line));
-        let held = |line: &&String| !behind(line) && !LEAVING.iter().any(|on| line.contains(on));
+        let held = |line: &&String| is_evicting && !behind(line) && !LEAVING.iter().any(|on| line.contains(on));
         let mut held = drain.waiting.iter().filter(held);
         Some(Self {
             // The remaining pods include those that arrived after the drain started.

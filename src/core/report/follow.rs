@@ -4,8 +4,10 @@ use jiff::Timestamp;
 
 use super::draining::{Key, Progress};
 use super::kured;
-use crate::api::record::{FindingRecord, Maintenance, TimelineEntry};
+use super::waiting::{self, PrintedWaits};
+use crate::api::record::{Maintenance, TimelineEntry};
 use crate::api::{Action, Phase, Time};
+use crate::config::RunSettings;
 use crate::text::{duration, sanitize};
 
 /// Tracks what was already printed.
@@ -13,7 +15,8 @@ use crate::text::{duration, sanitize};
 pub struct Follow {
     started_at: Timestamp,
     last: Option<TimelineEntry>,
-    waits_for: Option<(String, String)>,
+    settings: Option<RunSettings>,
+    waits: PrintedWaits,
     go_printed: bool,
     kured: Option<&'static str>,
     drain: Key,
@@ -21,14 +24,28 @@ pub struct Follow {
 
 impl Follow {
     /// Follows a run from its first event. Elapsed times are measured from `started_at`.
-    pub const fn from_start(started_at: Timestamp) -> Self {
-        Self { started_at, last: None, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
+    pub fn from_start(started_at: Timestamp) -> Self {
+        Self {
+            started_at,
+            last: None,
+            settings: None,
+            waits: PrintedWaits::default(),
+            go_printed: false,
+            kured: None,
+            drain: (0, None, None),
+        }
     }
 
     /// Follows a run from its current state. Elapsed times are measured from `started_at`.
     pub fn from_here(record: &Maintenance, started_at: Timestamp) -> Self {
         let last = record.status.as_ref().and_then(|status| status.timeline.last()).cloned();
-        Self { started_at, last, waits_for: None, go_printed: false, kured: None, drain: (0, None, None) }
+        Self { last, ..Self::from_start(started_at) }
+    }
+
+    /// Adds the leader's settings, if they are known, which say how long the gates must pass.
+    #[must_use]
+    pub fn with_settings(self, settings: Option<&RunSettings>) -> Self {
+        Self { settings: settings.cloned(), ..self }
     }
 
     /// The lines since the last call, such as `+1m23s Draining: cordoned; evicting pods`.
@@ -51,17 +68,6 @@ impl Follow {
         if let Some(last) = status.timeline.last() {
             self.last = Some(last.clone());
         }
-        let worst = status.findings.first().filter(|finding| is_blocking(finding));
-        if record.phase() == Phase::Pending
-            && let Some(finding) = worst
-        {
-            // Ages in messages change on every poll, so print only when the gate or reason changes.
-            let key = (finding.gate.clone(), finding.reason.clone());
-            if self.waits_for.as_ref() != Some(&key) {
-                lines.push((Some(now), format!("Pending: {}", wait_message(finding))));
-                self.waits_for = Some(key);
-            }
-        }
         let of_kured = kured::waits_for(record);
         let key = of_kured.as_ref().map(|wait| wait.key);
         if let Some(wait) = of_kured.filter(|_| key != self.kured) {
@@ -76,6 +82,8 @@ impl Follow {
             lines.push((Some(now), format!("Draining: {}{blockers}", progress.count())));
             self.drain = progress.key();
         }
+        let (phase, waits) = (record.phase(), waiting::waits(record, self.settings.as_ref()));
+        lines.extend(self.waits.due(phase, waits, now).iter().map(|text| (Some(now), format!("{phase}: {text}"))));
         if waits_for_done(record) && !self.go_printed {
             // Print the GO directly, so that it does not depend on notification delivery.
             let (node, name) = (&record.spec.node_name, record.metadata.name.as_deref().unwrap_or_default());
@@ -96,23 +104,16 @@ impl Follow {
         };
         let phase = record.phase();
         let mut line = format!("{elapsed} {phase}");
-        if phase == Phase::Pending {
-            match status.findings.first().filter(|finding| is_blocking(finding)) {
-                Some(finding) => line = format!("{line}: {}", wait_message(finding)),
-                None => line.push_str(": evaluating the gates"),
-            }
-        }
         let progress = Progress::of(record);
         if let Some(progress) = &progress {
             line = format!("{line}, {}", progress.count());
         }
-        let of_kured = kured::waits_for(record);
-        if let Some(wait) = &of_kured {
+        if let Some(wait) = kured::waits_for(record) {
             line = format!("{line}: {}", wait.describe(now));
-        } else if matches!(phase, Phase::Cordoning | Phase::Draining | Phase::Acting)
-            && let Some(finding) = status.findings.first().filter(|finding| is_blocking(finding))
-        {
-            line = format!("{line}: {}", wait_message(finding));
+        } else if let Some(wait) = waiting::waits(record, self.settings.as_ref()).first() {
+            line = format!("{line}: {}", wait.text);
+        } else if phase == Phase::Pending {
+            line.push_str(": evaluating the gates");
         }
         if waits_for_done(record) {
             line.push_str(", waiting for you to perform the maintenance and run `maint done`");
@@ -152,14 +153,6 @@ impl Follow {
     }
 }
 
-fn is_blocking(finding: &FindingRecord) -> bool {
-    matches!(finding.status.as_str(), "block" | "unknown")
-}
-
-fn wait_message(finding: &FindingRecord) -> String {
-    sanitize(&format!("waiting for {} ({}): {}", finding.gate, finding.reason, finding.message))
-}
-
 /// Whether the run waits for the user to confirm an external action with `maint done`.
 pub fn waits_for_done(record: &Maintenance) -> bool {
     let spec = &record.spec;
@@ -172,6 +165,7 @@ pub fn waits_for_done(record: &Maintenance) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::record::FindingRecord;
     use crate::report::testing::{at, record};
 
     fn entry(at: &str, phase: &str, message: &str) -> TimelineEntry {

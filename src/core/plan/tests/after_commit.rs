@@ -113,3 +113,15 @@ fn verifying() {
 fn settling() {
     check(SETTLE);
 }
+
+#[test]
+fn the_stored_finding_follows_a_rebuild() {
+    let mut sim = Simulation::new(super::simulation::spec("reboot", "pod"));
+    assert!((0..200).any(|_| sim.advance() && sim.phase() == Settling), "{}", sim.describe());
+    for percent in [10, 40] {
+        longhorn(&mut sim.scene, Some(percent));
+        sim.advance();
+        let findings = sim.status().findings;
+        assert!(findings.iter().any(|one| one.message.contains(&format!("at {percent}%"))), "{findings:?}");
+    }
+}
