@@ -3,6 +3,7 @@
 //! [`assess`] is the only place that decides this. `maint status`, `maint doctor` and `maint report` show its result.
 
 mod delivery;
+mod kured;
 mod lock;
 mod nodes;
 mod regressions;
@@ -89,6 +90,8 @@ crate::api::names! {
         NoLeader = "no-leader",
         /// A replica crashes, cannot start or is not Ready.
         ReplicaUnhealthy = "replica-unhealthy",
+        /// kured can reboot nodes without asking maint.
+        KuredNotGated = "kured-not-gated",
         /// kured's lock is invalid, or its holder does not release it.
         LockStuck = "lock-stuck",
         /// A node is not Ready or cordoned outside a run.
@@ -101,6 +104,8 @@ crate::api::names! {
         RunLeftProblem = "run-left-problem",
         /// A node keeps failing, or requests a reboot again after each run.
         NodeRepeats = "node-repeats",
+        /// A reboot request waits for the backoff after the node's last run.
+        RequestHeldBack = "request-held-back",
         /// A run or a request waits for the user.
         WaitsForUser = "waits-for-user",
     }
@@ -201,6 +206,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
         problems = runs::blocked(input);
     }
     problems.extend(regressions::problems(input));
+    problems.extend(kured::not_gated(input));
     problems.extend(requests::problems(input));
     problems.extend(unattended::warnings(input));
     problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), problem.kind));

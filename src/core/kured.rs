@@ -1,11 +1,13 @@
 //! Integration with kured: its version, flags and window, the location and formats of its lock, how maint holds that
 //! lock, and how maint responds to kured's queries.
 
+pub mod backoff;
 mod command_line;
 mod duration;
 pub mod filter;
 mod flag;
 mod flags;
+mod gating;
 pub mod hold;
 mod inspect;
 mod installation;
@@ -27,6 +29,7 @@ mod window;
 
 pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
+pub use gating::{Gating, active_entries, gating};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
 pub use installation::{Installation, installations, pods_of, template_flags};
 pub(crate) use lint::host_of;

@@ -126,7 +126,11 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::DaemonPods, SourceId::Leases],
         evaluate: checks::daemon_sets,
     },
-    ExtraCheck { id: "cordons", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: cordons::cordons },
+    ExtraCheck {
+        id: "cordons",
+        reads: &[SourceId::Nodes, SourceId::Maintenances, SourceId::DaemonSets],
+        evaluate: cordons::cordons,
+    },
     ExtraCheck { id: "clocks", reads: &[SourceId::Nodes, SourceId::Leases], evaluate: checks::clocks },
     ExtraCheck { id: "boots", reads: &[SourceId::Nodes], evaluate: checks::boots },
 ];

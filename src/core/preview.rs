@@ -25,7 +25,7 @@ use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
 use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, is_action_pod, sources_of};
-use crate::requests::{trigger_action, triggers_of, unattended_action};
+use crate::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
 use crate::state::{FindingTimes, fill_since_from_request};
 
 pub use action::{Reboot, Route, Routes};
@@ -90,6 +90,8 @@ pub struct Preview {
     pub trigger: Trigger,
     /// The name of the pending Maintenance, if any.
     pub request: Option<String>,
+    /// The backoff that delays an unattended run, if any.
+    pub held_back: Option<HeldBack>,
     /// The run that is already in flight on the node, if any.
     pub in_flight: Option<InFlight>,
     /// The findings of all gates.
@@ -141,7 +143,8 @@ impl Drain {
 /// Builds the preview for one node.
 /// Fails if the given scope, or that of the node's pending Maintenance, is not configured.
 pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
-    Ok(build(input, name, intended(input, name, &active_maintenances(input, name))?))
+    let held_back = held_back(input.facts, input.settings, input.now).remove(name);
+    Ok(build(input, name, intended(input, name, &active_maintenances(input, name))?, held_back))
 }
 
 /// The run that a node would get, given its active Maintenances.
@@ -164,7 +167,8 @@ fn intended(input: &Input<'_>, name: &str, records: &[&Maintenance]) -> Result<I
     Ok(Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() })
 }
 
-/// Builds the preview of a run that has not been requested yet. It would replace any pending request.
+/// Builds the preview of a run that has not been requested yet. It would replace any pending request, and no backoff
+/// delays it.
 pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: ActionChoice) -> Preview {
     let (strategy, strategy_reason) = strategy_of(scope, spec.strategy == Some(Strategy::Drain.into()));
     let overrides = spec.overrides.iter().map(|one| one.gate.as_str()).collect();
@@ -173,6 +177,7 @@ pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: A
         input,
         &spec.node_name,
         Intended { scope, strategy, strategy_reason, acts, trigger, request: None, overrides },
+        None,
     )
 }
 
@@ -188,7 +193,7 @@ struct Intended<'a> {
     overrides: Vec<&'a str>,
 }
 
-fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
+fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Option<HeldBack>) -> Preview {
     let Input { facts, settings, now, .. } = *input;
     let (scope, trigger) = (&intended.scope, intended.trigger);
     let mut findings = evaluate(&gate_input(input, name, scope, intended.strategy, trigger));
@@ -197,7 +202,8 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>) -> Preview {
         let batch = BatchEvaluation { settings, scope, moment: Moment::Start, trigger, now };
         clock::replace(&mut findings, &clock::findings_at(&batch, facts, &[name.to_owned()], at), 0);
     }
-    finish(input, name, intended, findings, &active_maintenances(input, name), &FindingTimes::of(facts, settings))
+    let active = active_maintenances(input, name);
+    finish(input, name, intended, findings, &active, &FindingTimes::of(facts, settings), held_back)
 }
 
 fn gate_input<'a>(
@@ -219,8 +225,10 @@ fn finish(
     mut findings: Vec<Finding>,
     active: &[&Maintenance],
     since: &FindingTimes,
+    held_back: Option<HeldBack>,
 ) -> Preview {
     let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides } = intended;
+    let held_back = held_back.filter(|_| trigger == Trigger::Unattended);
     let is_approved = active.iter().any(|record| record.approved);
     let in_flight = active.iter().copied().find(|record| record.in_flight()).map(InFlight::of);
     let query = gate_input(input, name, &scope, strategy, trigger);
@@ -240,7 +248,8 @@ fn finish(
         node: name.to_owned(),
         verdict: Verdict::of(&findings).max(drains).max(busy),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
-        begins: start::start_time(input, name, trigger, is_approved, &findings),
+        begins: start::start_time(input, name, trigger, is_approved, &findings, held_back.as_ref()),
+        held_back,
         strategy,
         strategy_reason,
         acts,

@@ -8,6 +8,7 @@ use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strateg
 use maint_core::drain::{self};
 use maint_core::preview::{ActionChoice, Candidate, Candidates, Drain, InFlight, Night, Preview, StartTime, Step};
 use maint_core::report::FindingReport;
+use maint_core::requests::HeldBack;
 use maint_core::text::count;
 use serde::Serialize;
 
@@ -81,6 +82,9 @@ pub struct PlanReport {
     pub trigger: Trigger,
     /// Name of the node's pending Maintenance, if any.
     pub wish: Option<String>,
+    /// The backoff that delays an unattended run, and the request that waits for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held_back: Option<HeldBack>,
     /// The node's run in progress, if any.
     pub in_flight: Option<InFlight>,
     /// Summary of the gate results.
@@ -129,6 +133,7 @@ impl PlanReport {
             acts,
             trigger,
             request: wish,
+            held_back,
             in_flight,
             findings,
             drain,
@@ -155,6 +160,7 @@ impl PlanReport {
             acts,
             trigger,
             wish,
+            held_back,
             in_flight,
             gates,
             begins,

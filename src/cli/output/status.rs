@@ -9,6 +9,7 @@ use maint_core::api::record::Maintenance;
 use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Status, Time, VerifiedBoot, is_expired, names};
 use maint_core::facts::Node;
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
+use maint_core::kured::{Gating, gating};
 use maint_core::repeats::Repeats;
 use maint_core::report::{FindingReport, findings};
 use serde::Serialize;
@@ -68,6 +69,8 @@ pub struct StatusReport {
     pub leader: Option<Leader>,
     /// Windows and mode from the supplied configuration; `None` if there is none.
     pub windows: Option<WindowsReport>,
+    /// Whether maint's refusal stops kured.
+    pub kured: Gating,
     /// kured's locks; empty if kured is not installed or they could not be read.
     pub locks: Vec<LockEntryReport>,
     /// Post-checks and sweeps that are not clear, worst first.
@@ -168,6 +171,7 @@ impl StatusReport {
                 alive: health::is_leading(lease, settings, now),
             }),
             windows: context::schedule(input),
+            kured: gating(facts, settings, now).0,
             locks: context::locks(facts, now),
             reports: open_reports::rows(&facts.maintenance_reports),
             nodes: facts.nodes.good().map(|node| node_row(node, &records, now)).collect(),

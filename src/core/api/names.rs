@@ -101,3 +101,5 @@ pub const LABEL_DNS: (&str, &str) = ("k8s-app", "kube-dns");
 pub const LABEL_SERVICE_NAME: &str = "kubernetes.io/service-name";
 /// The namespace of the `pod-log` probe's pods, equal to the default of `[matrix] pod_log_namespace`.
 pub const POD_LOG: &str = "maint-probe";
+/// kured's field manager, which is its client's default.
+pub const KURED_FIELD_MANAGER: &str = "kured";

@@ -8,8 +8,9 @@ pub(super) const FAMILY: Family =
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let Some(live) = input.live else { return vec![CheckResult::not_applicable("this needs a live cluster")] };
-    // Family `kured-lock` reports the lock, at the same level.
-    let problems = live.health.problems.iter().filter(|problem| problem.kind != ProblemKind::LockStuck);
+    // Families `kured-lock` and `kured-settings` report these, at no lower level.
+    let is_own = |problem: &&Problem| !matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated);
+    let problems = live.health.problems.iter().filter(is_own);
     let results: Vec<CheckResult> = problems.map(result_of).collect();
     if results.is_empty() {
         return vec![CheckResult::pass("a leader is elected; no run is held, has failed or is overdue")];

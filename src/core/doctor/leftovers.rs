@@ -6,7 +6,7 @@
 use jiff::Timestamp;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
-use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
+use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{KuredPod, Node};
 use crate::kured::lock::Lock;
@@ -19,8 +19,6 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-/// kured's field manager, which is its client's default.
-const KURED: &str = "kured";
 /// The taint that kured's documentation suggests.
 const SUGGESTED_TAINT: &str = "weave.works/kured-node-reboot";
 const PREFER_NO_SCHEDULE: &str = "PreferNoSchedule";
@@ -70,7 +68,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 
 fn check_cordon(node: &Node, results: &mut Vec<CheckResult>) {
     let name = &node.metadata.name;
-    if !node.unschedulable || node.unschedulable_manager.as_deref() != Some(KURED) {
+    if !node.unschedulable || node.unschedulable_manager.as_deref() != Some(KURED_FIELD_MANAGER) {
         return;
     }
     let message = format!("kured cordoned {name} but holds no lock for it, so it will not uncordon the node");

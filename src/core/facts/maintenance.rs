@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, Request, TriState};
+use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
 use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, names};
 
 /// A Maintenance.
@@ -25,6 +25,8 @@ pub struct Maintenance {
     pub trigger: Lenient<Trigger>,
     /// What was requested.
     pub request: Request,
+    /// The boots before and after the run.
+    pub reboot: Reboot,
     /// `spec.scope`
     pub scope: String,
     /// `spec.action`: what performs the reboot.
@@ -135,6 +137,7 @@ impl Source for Maintenance {
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
             trigger: spec.optional_str("trigger")?.unwrap_or_default().into(),
             request: Request::of(&spec, status.as_ref())?,
+            reboot: status.as_ref().map(Reboot::of).transpose()?.unwrap_or_default(),
             scope: spec.optional_str("scope")?.unwrap_or_default().to_owned(),
             action: spec.optional_str("action")?.unwrap_or_default().into(),
             strategy: spec.optional_str("strategy")?.map(Lenient::from),

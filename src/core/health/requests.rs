@@ -1,12 +1,23 @@
-//! Triggers that do not lead to a reboot: those that no action can serve, and those that outlived one.
+//! Requests without a Maintenance: those that are held back, and triggers that no action can serve or that outlived a
+//! reboot.
 
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::NextStep;
-use crate::requests::{due, spent_triggers, trigger_action};
+use crate::requests::{due, held_back, spent_triggers, trigger_action};
 use crate::text::{list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
-    [without_action(input), spent(input)].into_iter().flatten().collect()
+    [without_action(input), spent(input), in_backoff(input)].into_iter().flatten().collect()
+}
+
+fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
+    let nodes = held_back(input.facts, input.settings, input.now).into_iter();
+    let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, held.request()?))).collect();
+    let next = NextStep::optional("To reboot it now", format!("maint reboot {}", quoted(&requests.first()?.0)));
+    let summary =
+        format!("DELAYED {}: the reboot request is held back", list(requests.iter().map(|one| &one.0), MAX_NAMES));
+    let details = requests.iter().map(|(node, request)| format!("{node}: requested {request}")).collect();
+    Some(Problem { details, ..Problem::new(ProblemKind::RequestHeldBack, Level::Warning, summary, next) })
 }
 
 fn without_action(input: &HealthInput<'_>) -> Option<Problem> {

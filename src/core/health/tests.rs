@@ -75,6 +75,13 @@ impl Cluster {
         }
     }
 
+    /// Adds a run that was cancelled and a query after it, by their ages.
+    fn asks_after_run(&mut self, run: i64, query: i64, source: &str) {
+        self.runs(&[("Cancelled", run)]);
+        let query = json!({"at": ago(query), "answer": "no", "source": source});
+        self.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": query.to_string()});
+    }
+
     fn request_blocked_by(&mut self, reason: &str, heals: &str, age: i64) {
         self.run("Pending", "", age)["findings"] = json!([{"gate": "g", "status": "block", "reason": reason, "message": "", "outlook": {"needs": "", "heals": heals}}]);
     }
@@ -238,6 +245,11 @@ fn a_request_may_wait_but_not_for_ever() {
         ("blocked for a while", |c| c.request_blocked_by("BackupRunning", "yes", 5), ""),
         ("observed", |c| c.request_blocked_by("ObserveMode", "no", 5), ""),
         ("blocked until the user acts", |c| c.request_blocked_by("HPAConflict", "no", 5), "warning waits-for-user: maint explain HPAConflict"),
+        ("kured does not ask", |c| c.kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), "warning kured-not-gated: maint explain KuredNotGated"),
+        ("kured asked after a run", |c| c.asks_after_run(60, 30, "kured"), "warning request-held-back: maint reboot worker2"),
+        ("it asked only during the run", |c| c.asks_after_run(60, 60, "kured"), ""),
+        ("another client asked", |c| c.asks_after_run(60, 30, "elsewhere"), ""),
+        ("the backoff has ended", |c| c.asks_after_run(600, 30, "kured"), ""),
         ("a go", |c| { c.runs(&[("Returning", 5)]); c.records[0]["spec"]["action"] = json!("external"); }, "warning waits-for-user: maint done run-0"),
     ]);
 }
@@ -288,11 +300,19 @@ fn the_service_needs_a_leader_and_working_replicas() {
 #[test]
 #[rustfmt::skip]
 fn nodes_outside_a_run_are_available() {
+    const BY_KURED: &str = "warning node-unavailable: maint lock show";
     check(&[
         ("left cordoned", |c| c.cordon("maint"), "broken node-unavailable: kubectl uncordon worker2"),
         ("cordoned by a run", |c| { c.cordon("maint"); c.runs(&[("Draining", 5)]); }, ""),
         ("cordoned by a user", |c| c.cordon("kubectl"), "warning node-unavailable: kubectl uncordon worker2"),
         ("on hold", |c| { c.cordon("maint"); c.nodes[1]["metadata"]["annotations"] = json!({"maint.dev/hold": "yes"}); }, "warning node-unavailable: maint release worker2 && kubectl uncordon worker2"),
+        ("cordoned by kured, with its lock", |c| { c.cordon("kured"); c.lock("worker2", 5); }, BY_KURED),
+        ("and on hold", |c| { c.cordon("kured"); c.lock("worker2", 5); c.hold(); }, BY_KURED),
+        ("the lock is another node's", |c| { c.cordon("kured"); c.lock("worker1", 5); }, "warning node-unavailable: kubectl uncordon worker2"),
+        ("the lock has expired", |c| { c.cordon("kured"); c.set_lock(&json!({"nodeID": "worker2", "created": ago(5), "TTL": 1}).to_string()); }, "warning node-unavailable: kubectl uncordon worker2"),
+        ("the lock cannot be read", |c| { c.cordon("kured"); c.edit = |facts| facts.daemon_sets = failed(FailureKind::Timeout); }, "unknown unreadable: maint explain ObservationFailed; warning node-unavailable: maint lock show"),
+        ("kured reboots it", |c| { c.lock("worker1", 60); c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"); }, BY_KURED),
+        ("and it does not return", |c| { c.lock("worker1", HOUR); c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"); }, "warning node-unavailable: maint explain NodeNotReady"),
         ("down", |c| c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"), "warning node-unavailable: maint explain NodeNotReady"),
     ]);
 }

@@ -92,7 +92,7 @@ pub fn inspect_lock(
 fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder]) -> String {
     let slots = location.concurrency;
     let Some(lock) = lock else {
-        return "the lock is free; the next kured that maint allows takes it".to_owned();
+        return "the lock is free; the next kured that may reboot takes it".to_owned();
     };
     match (lock.format, slots > 1) {
         (Format::Multi, false) => {
@@ -109,9 +109,9 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
         (Format::Multi, true) => return multi_consequence(slots, holders),
     }
     match holders.first() {
-        None => "the lock is free; the next kured that maint allows takes it".to_owned(),
+        None => "the lock is free; the next kured that may reboot takes it".to_owned(),
         Some(one) if one.expired => {
-            format!("the lock has expired; the next kured that maint allows takes it from {}", one.name)
+            format!("the lock has expired; the next kured that may reboot takes it from {}", one.name)
         }
         Some(one) if one.is_maint => match &one.record {
             Some(record) => {
@@ -153,11 +153,11 @@ fn multi_consequence(slots: usize, holders: &[Holder]) -> String {
     let room = match (free, expired) {
         (0, 0) => "no slot is free, so all other nodes wait".to_owned(),
         (0, _) => format!(
-            "the list is full; the next kured that maint allows drops {expired} expired {} and takes a slot",
+            "the list is full; the next kured that may reboot drops {expired} expired {} and takes a slot",
             crate::text::plural(expired, "entry", "entries")
         ),
-        (1, _) => "the next kured that maint allows takes the last slot".to_owned(),
-        (free, _) => format!("the next {free} kured pods that maint allows each take a slot"),
+        (1, _) => "the next kured that may reboot takes the last slot".to_owned(),
+        (free, _) => format!("the next {free} kured pods that may reboot each take a slot"),
     };
     format!("{active}{room}")
 }
@@ -192,18 +192,18 @@ mod tests {
                 1,
                 "all nodes wait until it expires (TTL ",
             ),
-            ("expired", Some(old.clone()), 1, "the lock has expired; the next kured that maint allows takes it"),
+            ("expired", Some(old.clone()), 1, "the lock has expired; the next kured that may reboot takes it"),
             ("manual", Some(manual.to_owned()), 1, "no kured will release the lock"),
             ("a list with concurrency 1", Some(list(&[])), 1, "every kured silently fails to take it"),
             ("a single entry with concurrency 2", Some(manual.to_owned()), 2, "the next kured overwrites it"),
             ("malformed", Some("held by anna".to_owned()), 1, "kured cannot parse the lock"),
-            ("an empty list", Some(list(&[])), 2, "the next 2 kured pods that maint allows each take a slot"),
+            ("an empty list", Some(list(&[])), 2, "the next 2 kured pods that may reboot each take a slot"),
             (
                 "one slot",
                 Some(list(&[&held])),
                 2,
                 "kured on worker1 continues its reboot, or releases its slot when it starts; the next kured \
-                 that maint allows takes the last slot",
+                 that may reboot takes the last slot",
             ),
             ("full", Some(list(&[&held, &orphan])), 2, "no slot is free, so all other nodes wait"),
             ("full, with an expired entry", Some(list(&[&old, &orphan])), 2, "drops 1 expired entry"),

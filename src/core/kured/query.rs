@@ -11,9 +11,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::backoff::Backoff;
 use super::lock::Lock;
 use super::response::QueryDecision;
-use super::{LockLocations, find_locks, hold, request};
+use super::{LockLocations, find_locks, hold};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_HOLD, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::record::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Document as _, Halt, Hold, LastQuery, Phase, Status, Time, Trigger, is_expired};
@@ -99,9 +100,9 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     let record = match (active.next(), active.next()) {
         (None, _) => {
             check_mode(query, None)?;
-            let when = request::backoff_ends(node, query.records).filter(|end| query.now < *end).map_or_else(
+            let when = Backoff::of(node, query.records, query.now).map_or_else(
                 || "yet".to_owned(),
-                |end| format!("before {}, because the last run did not reboot it", Time::from(end)),
+                |backoff| format!("before {}, because the last run did not reboot it", Time::from(backoff.until)),
             );
             return Err(QueryDecision::deny(format!("reboot request for {name} received; no run is planned {when}")));
         }

@@ -9,11 +9,12 @@ use std::net::SocketAddr;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::backoff::{Attempt, Backoff};
 use super::response::{GO, QueryDecision};
 use super::{Flag, LockLocations, find_locks, query, template_flags};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
 use crate::api::record::{Maintenance, MaintenanceSpec};
-use crate::api::{Action, Document as _, LastQuery, Outcome, QueryOrigin, Time, Trigger};
+use crate::api::{Action, Document as _, LastQuery, QueryOrigin, Time, Trigger};
 use crate::config::Scope;
 use crate::facts::{Facts, Item, Node, Observation, Pod};
 
@@ -21,9 +22,6 @@ use crate::facts::{Facts, Item, Node, Observation, Pod};
 pub const REQUESTED_BY: &str = "kured";
 /// Minimum interval between annotation writes that carry no new information.
 const REFRESH_INTERVAL: SignedDuration = SignedDuration::from_mins(10);
-/// The backoff per finished attempt in the same boot, and the maximum multiplier. It prevents a run that fails
-/// immediately from creating a Maintenance on every kured tick.
-const BACKOFF: (SignedDuration, i32) = (SignedDuration::from_mins(10), 12);
 /// Maximum characters of the node name in a Maintenance name. With the boot ID, the counter and an action pod's
 /// `maint-` prefix, the name fits the DNS subdomain limit of 253.
 const MAX_NODE_CHARS: usize = 220;
@@ -100,10 +98,10 @@ pub fn new_maintenance(
         return None;
     }
     let boot = node.boot_id.as_str();
-    if backoff_ends(node, records).is_some_and(|end| now < end) {
+    if Backoff::of(node, records, now).is_some() {
         return None;
     }
-    let earlier = records.iter().filter(|record| boot_of(record) == Some(boot)).count();
+    let earlier = records.iter().filter(|record| Attempt::from(*record).boot_id == Some(boot)).count();
     let name = maintenance_name(&node.metadata.name, boot, earlier, records)?;
     let spec = MaintenanceSpec {
         node_name: node.metadata.name.clone(),
@@ -126,25 +124,33 @@ fn still_has_sentinel(record: &Maintenance) -> bool {
     is_cleaning && sentinel.is_some_and(|sentinel| sentinel.removed_at.is_empty())
 }
 
-/// When the backoff after the attempts to end the node's current boot ends. A run that was not meant to reboot the node
-/// is no attempt, and neither is a request that another one superseded.
-pub(super) fn backoff_ends(node: &Node, records: &[Maintenance]) -> Option<Timestamp> {
-    let is_attempt = |record: &&Maintenance| {
-        let status = record.status.as_ref();
-        boot_of(record) == Some(node.boot_id.as_str())
-            && (record.spec.scope == Scope::DEFAULT || status.is_some_and(|status| status.reboots))
-            && status.is_none_or(|status| status.outcome != Outcome::Superseded.as_str())
-    };
-    let attempts = || records.iter().filter(is_attempt);
-    let last = attempts().filter_map(|record| record.metadata.creation_timestamp.as_ref()).map(|time| time.0).max()?;
-    let times = i32::try_from(attempts().count()).unwrap_or(i32::MAX).min(BACKOFF.1);
-    last.checked_add(BACKOFF.0.saturating_mul(times)).ok()
+/// The finished run in which to record a confirmed query that the backoff holds back, and the annotation for it. It is
+/// written once per backoff, so that `maint status` and `maint plan` can show the request.
+pub fn held_back_query<'a>(
+    node: &Node,
+    records: &'a [Maintenance],
+    decision: &QueryDecision,
+    (source, reboot_required): (QueryOrigin, bool),
+    now: Timestamp,
+) -> Option<(&'a Maintenance, LastQuery)> {
+    if query::tracking_queries(records).next().is_some() || records.iter().any(still_has_sentinel) {
+        return None;
+    }
+    let backoff = Backoff::of(node, records, now).filter(|backoff| backoff.requested_at().is_none())?;
+    let record = records.iter().find(|record| record.name() == backoff.last.name)?;
+    Some((record, last_query(record, decision, source, reboot_required, now)))
 }
 
-/// The boot ID that a Maintenance applies to.
-fn boot_of(record: &Maintenance) -> Option<&str> {
-    let known = || record.status.as_ref()?.node.as_ref().map(|node| node.boot_id_before.as_str());
-    record.spec.boot_id.as_deref().or_else(known)
+fn last_query(
+    record: &Maintenance,
+    decision: &QueryDecision,
+    source: QueryOrigin,
+    reboot_required: bool,
+    now: Timestamp,
+) -> LastQuery {
+    let epoch = record.status.as_ref().and_then(|status| status.kured.as_ref()).map_or(0, |kured| kured.ask_epoch);
+    let at = Time::from(now).instant().unwrap_or(now);
+    LastQuery { at, answer: decision.message(), epoch, source, reboot_required }
 }
 
 /// Builds the DNS subdomain `<node>-<8 characters of the boot ID>-<n>`. `n` is the attempt number in this boot,
@@ -174,9 +180,8 @@ pub fn query_annotation(
     if !query::tracks_queries(record) || record.spec.action != Action::Kured {
         return None;
     }
-    let epoch = record.status.as_ref().and_then(|status| status.kured.as_ref()).map_or(0, |kured| kured.ask_epoch);
-    let at = Time::from(now).instant().unwrap_or(now);
-    let latest = LastQuery { at, answer: decision.message(), epoch, source, reboot_required };
+    let latest = last_query(record, decision, source, reboot_required, now);
+    let epoch = latest.epoch;
     let written = record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED));
     let Some(before) = written.and_then(|text| LastQuery::parse(text).ok()) else { return Some(latest) };
     let now_from_kured = before.source == QueryOrigin::Elsewhere && source == QueryOrigin::Kured;

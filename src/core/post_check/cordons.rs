@@ -10,6 +10,7 @@ use crate::api::{Evidence, Hold, Owner, Reason, SourceId, is_expired};
 use crate::facts::{Maintenance, Node, Observation};
 use crate::gates::reading::document;
 use crate::gates::{Draft, GateInput, Read};
+use crate::kured::active_entries;
 
 /// The owner of a cordon.
 enum CordonOwner<'a> {
@@ -73,12 +74,18 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
         let message = format!("node {name} is {by}, and {} put it on hold: {}", hold.by, hold.reason);
         return draft.warn(Reason::NodeOnHold, message, evidence);
     }
+    let locked = active_entries(request.facts, request.now).unwrap_or_default();
     match cordoned_by {
         CordonOwner::Run(run) => {
             let message = format!("node {name} is {by}: maint show {} shows its progress", run.metadata.name);
             draft.warn(Reason::TargetCordonedByOther, message, evidence);
         }
         CordonOwner::Unknown => draft.unknown(Reason::TargetCordonedByOther, format!("node {name} is {by}"), evidence),
+        _ if locked.iter().any(|entry| entry.node_id == *name) => {
+            let message =
+                format!("node {name} is {by}, and kured holds its lock to reboot it: wait until kured is done");
+            draft.block(Reason::TargetCordonedByOther, message, evidence);
+        }
         _ => {
             let message = format!(
                 "node {name} is {by}: it accepts no pods and its storage cannot recover; run kubectl uncordon \

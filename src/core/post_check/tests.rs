@@ -88,7 +88,7 @@ fn each_fault_is_reported_by_its_check() {
     const AS_IT_IS: fn(&mut Case) = |_| {};
     const NOTHING: fn(&mut World) = |_| {};
     use Status::{Block, Unknown, Warn};
-    let rows: [Row; 19] = [
+    let rows: [Row; 20] = [
         (
             "a node is not Ready",
             |w| w.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("Unknown"),
@@ -205,6 +205,20 @@ fn each_fault_is_reported_by_its_check() {
             Reason::TargetCordonedByOther,
             "node worker2 is cordoned by kubectl-cordon: it accepts no pods and its storage cannot recover; run \
              kubectl uncordon worker2, or maint hold worker2",
+        ),
+        (
+            "cordoned by kured, which holds its lock",
+            |w| {
+                cordoned(w, Some("kured"), json!({}));
+                let mut kured = crate::gates::testing::kured_daemon_set();
+                kured["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": r#"{"nodeID":"worker2"}"#});
+                w.of(SourceId::DaemonSets).push(kured);
+            },
+            AS_IT_IS,
+            "cordons",
+            Block,
+            Reason::TargetCordonedByOther,
+            "node worker2 is cordoned by kured, and kured holds its lock to reboot it: wait until kured is done",
         ),
         (
             "cordoned without a field manager",

@@ -9,6 +9,7 @@ use crate::api::{Moment, Trigger, UnknownName};
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, Maintenance};
 use crate::gates::BatchEvaluation;
+use crate::requests::held_back;
 use crate::state::FindingTimes;
 
 /// An [`Input`] without the facts.
@@ -73,6 +74,7 @@ pub fn nodes<T>(
         }
     }
     let since = FindingTimes::of(facts, options.settings);
+    let held = held_back(facts, options.settings, options.now);
     let mut results = BTreeMap::new();
     for Group { scope, trigger, names, runs } in groups {
         let Options { settings, now, at, .. } = options;
@@ -82,7 +84,8 @@ pub fn nodes<T>(
         batch.map(facts, &names, |facts, index, mut findings| {
             let Some(((position, run), name)) = runs.next() else { return };
             clock::replace(&mut findings, &later, index);
-            let preview = finish(&options.with(facts), name, run, findings, active_on(name), &since);
+            let preview =
+                finish(&options.with(facts), name, run, findings, active_on(name), &since, held.get(name).cloned());
             results.insert(position, convert(preview));
         });
     }

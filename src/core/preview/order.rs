@@ -12,7 +12,7 @@ use crate::facts::{Item, Maintenance};
 use crate::fleet::{Fleet, Order};
 use crate::plan::{QueueKey, queue_key};
 use crate::repeats::Repeats;
-use crate::requests::triggers_of;
+use crate::requests::{HeldBack, held_back, triggers_of};
 
 /// A node that would be maintained.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,13 +98,16 @@ fn from_maintenance(record: &Maintenance) -> Candidate {
     }
 }
 
-/// Requests on nodes that have no Maintenance yet. It will be created shortly and be the newest.
+/// Requests on nodes that have no Maintenance yet. It will be the newest.
 fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
     let known: BTreeSet<&String> =
         known.iter().map(|one| &one.node).chain(in_flight.iter().map(|run| &run.node)).collect();
+    let held = held_back(input.facts, input.settings, input.now);
     let request = |node: &crate::facts::Node| {
         let name = node.metadata.name.as_str();
-        let by = if let Some(trigger) = triggers_of(node, input.settings, input.now).first() {
+        let by = if let Some(request) = held.get(name).and_then(HeldBack::request) {
+            request
+        } else if let Some(trigger) = triggers_of(node, input.settings, input.now).first() {
             format!("{}, no Maintenance yet", trigger.name)
         } else if node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS) {
             "kured's annotation, no Maintenance yet".to_owned()

@@ -6,6 +6,7 @@ use serde::Serialize;
 use super::Input;
 use crate::api::{Finding, GateId, Reason, Trigger};
 use crate::config::{Mode, Pool, Settings};
+use crate::requests::HeldBack;
 use crate::windows::{WindowState, local_and_utc};
 
 crate::api::names! {
@@ -50,6 +51,7 @@ pub(super) fn start_time(
     trigger: Trigger,
     is_approved: bool,
     findings: &[Finding],
+    held_back: Option<&HeldBack>,
 ) -> StartTime {
     let at = input.at.unwrap_or(input.now);
     if trigger == Trigger::Manual {
@@ -62,7 +64,12 @@ pub(super) fn start_time(
         return StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) };
     }
     let pool = input.facts.nodes.named(node).and_then(|node| settings.pool_of(node));
-    let begins = in_windows(settings, pool, at, is_window_blocked(findings));
+    let mut begins = in_windows(settings, pool, at, is_window_blocked(findings));
+    if let Some(held) = held_back.filter(|held| begins.at.is_some_and(|at| at < held.until)) {
+        let later = in_windows(settings, pool, held.until, false);
+        let when = if later.when == Begin::Now { begins.when } else { later.when };
+        begins = StartTime { when, message: format!("{held}; then {}", later.message), ..later };
+    }
     let message = match settings.mode {
         Mode::Observe => format!("{}; however, nothing starts automatically in mode observe", begins.message),
         Mode::Approve if !is_approved && begins.when != Begin::Never => format!("with an approval, {}", begins.message),

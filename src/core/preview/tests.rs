@@ -447,3 +447,28 @@ fn with_pools_a_worker_precedes_the_older_request_of_a_server() {
         assert_eq!(candidates(&input(&case, &settings), &[]).nodes[0].node, first, "{pools}");
     }
 }
+
+#[test]
+fn a_request_that_is_held_back_starts_when_kured_is_told() {
+    let settings = settings(NIGHT);
+    let case = world(|world| {
+        let mut failed = record("worker2", "manual", "Failed", "00:55:00");
+        failed["status"] = json!({"phase": "Failed", "stepStartedAt": "2026-11-30T00:57:00Z",
+            "node": {"bootIdBefore": "boot-worker2"}});
+        let query = json!({"at": "2026-11-30T00:58:00Z", "answer": "no", "source": "kured"});
+        failed["metadata"]["annotations"] = json!({"maint.dev/asked": query.to_string()});
+        world.of(SourceId::Maintenances).push(failed);
+    })
+    .case();
+    let input = input(&case, &settings);
+    let held = "held back until 2026-11-30T01:05:00Z, because run worker2-005500 did not reboot the node";
+    let until = "2026-11-30T01:05:00Z".parse().ok();
+    let preview = node(&input, "worker2").expect("a configured scope");
+    assert_eq!(preview.begins.at, until);
+    assert!(preview.begins.message.starts_with(&format!("{held}; then when the gates pass")), "{:?}", preview.begins);
+    assert_eq!(night(&input, &[Entry::of(&preview)]).runs.first().map(|run| run.starts_at), until);
+    let requests: Vec<_> = candidates(&input, &[]).nodes.into_iter().map(|one| one.request).collect();
+    assert_eq!(requests, [Some(format!("by kured, {held}"))]);
+    let manual = node(&Input { manual: true, ..input }, "worker2").expect("a configured scope");
+    assert_eq!((manual.held_back, manual.begins.at), (None, Some(now())));
+}

@@ -229,11 +229,13 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
             }
         }
         mutant!(IgnoresRequests => return Ok(()));
-        let Some(mut record) = request::maintenance_for_kured(target, &records, now)
-            .filter(|_| request::is_confirmed(&pods, source, required))
-        else {
+        if !request::is_confirmed(&pods, source, required) {
             return Ok(());
-        };
+        }
+        if let Some((record, query)) = request::held_back_query(target, &records, answer, (source, required), now) {
+            return self.port.record_query(record, &query).await.map_err(|error| error.to_string());
+        }
+        let Some(mut record) = request::maintenance_for_kured(target, &records, now) else { return Ok(()) };
         // With the query in it, gate `kured` can confirm the request before kured's next period.
         let query = query_for(&record).and_then(|query| serde_json::to_string(&query).ok());
         record.metadata.annotations = query.map(|text| [(ANNOTATION_ASKED.to_owned(), text)].into());

@@ -237,7 +237,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
         simulation: Scenario {
             configure: |settings: &mut Settings| settings.mode = Mode::Observe,
             verdict: "observed",
-            report_contains: &["observe mode has blocked kured since", "would have started"],
+            report_contains: &["observe mode has held back requests since", "would have started"],
             ..IDLE
         },
         expected_output: &["would have started"],

@@ -172,7 +172,9 @@ fn context(text: &mut String, head: &PlanHeader, style: Style) {
 fn overview(text: &mut String, report: &PlanReport) {
     let evaluated = report.head.at.unwrap_or(report.head.now);
     let wait = match (report.begins.when, report.begins.at) {
-        (Begin::Window, Some(at)) => format!(" (in {})", duration(at.duration_since(evaluated).as_secs())),
+        (when, Some(at)) if when == Begin::Window || at > evaluated => {
+            format!(" (in {})", duration(at.duration_since(evaluated).as_secs()))
+        }
         _ => String::new(),
     };
     let acts = report.acts.action.map_or_else(|| "none".to_owned(), |action| action.to_string());
@@ -186,10 +188,10 @@ fn overview(text: &mut String, report: &PlanReport) {
         None => String::new(),
     };
     let takes = format!("{drain}full run {} (configured)", duration(report.expected_duration_seconds));
-    let request = report.wish.as_ref().map_or_else(
-        || format!("none pending; to create one: {}", request_command(report)),
-        |name| format!("{name} (maint show {name})"),
-    );
+    let pending = report.wish.as_ref().map(|name| format!("{name} (maint show {name})"));
+    let request = pending
+        .or_else(|| report.held_back.as_ref()?.request())
+        .unwrap_or_else(|| format!("none pending; to create one: {}", request_command(report)));
     let mut rows = vec![
         ["starts".to_owned(), format!("{}{wait}", report.begins.message)],
         ["action".to_owned(), format!("{acts}: {}", report.acts.reason)],

@@ -7,7 +7,7 @@ use maint_core::api::record::Maintenance;
 use maint_core::api::{Phase, Status, Trigger};
 use maint_core::config::Mode;
 use maint_core::facts::{Facts, Item, Observation};
-use maint_core::kured::{LockLocations, find_locks, inspect_lock};
+use maint_core::kured::{Gating, LockLocations, find_locks, inspect_lock};
 use maint_core::repeats::Repeats;
 
 use super::super::lock::LockEntryReport;
@@ -64,16 +64,16 @@ pub(super) fn schedule(input: &StatusInput<'_>) -> Option<WindowsReport> {
 }
 
 /// Returns the status line for windows and mode.
-pub(super) fn schedule_line(schedule: Option<&WindowsReport>) -> (Status, String) {
+pub(super) fn schedule_line(schedule: Option<&WindowsReport>, kured: Gating) -> (Status, String) {
     let Some(schedule) = schedule else {
         return (Status::NotApplicable, "windows and mode: unknown; pass --config FILE".to_owned());
     };
     let (severity, windows) = schedule.verdict();
     match schedule.mode {
-        Mode::Observe => (
-            Status::Warn,
-            format!("mode observe: no unattended run starts, and kured is blocked; window status {windows}"),
-        ),
+        Mode::Observe => {
+            let blocked = if kured == Gating::Gated { ", and kured is blocked" } else { "" };
+            (Status::Warn, format!("mode observe: no unattended run starts{blocked}; window status {windows}"))
+        }
         mode @ (Mode::Approve | Mode::Auto) => (severity, format!("mode {mode}; window status {windows}")),
     }
 }

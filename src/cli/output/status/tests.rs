@@ -332,23 +332,41 @@ fn shows_windows_and_mode_only_with_a_configuration() {
     let auto: &str = "mode = \"auto\"\nwindows = [{ name = \"night\", days = [\"mon\"], start = \"01:00\", duration = \"2h\", zone = \"UTC\" }]";
     let rows = [
         ("none", None, "– windows and mode: unknown; pass --config FILE"),
-        (
-            "observe",
-            Some(NIGHT),
-            "‼ mode observe: no unattended run starts, and kured is blocked; window status OPEN: night",
-        ),
+        ("observe", Some(NIGHT), "‼ mode observe: no unattended run starts; window status OPEN: night"),
         ("auto", Some(auto), "√ mode auto; window status OPEN: night, runs may start until "),
-        (
-            "the defaults",
-            Some(""),
-            "‼ mode observe: no unattended run starts, and kured is blocked; window status NEVER: no window",
-        ),
+        ("the defaults", Some(""), "‼ mode observe: no unattended run starts; window status NEVER: no window"),
     ];
     for (row, settings, expected) in rows {
         let report = World { settings, ..World::healthy() }.report();
         let shown = status(&report, Style::PLAIN);
         assert!(shown.contains(expected), "{row}: {shown}");
         assert_eq!(report.windows.is_some(), settings.is_some(), "{row}");
+    }
+}
+
+#[test]
+fn says_that_kured_is_blocked_only_if_it_asks_maint() {
+    let gated = known(vec![DaemonSet::item(&json!({
+        "metadata": {"name": "kured", "namespace": "kube-system", "generation": 1},
+        "spec": {"template": {"spec": {"containers": [{
+            "image": "ghcr.io/kubereboot/kured:1.23.0",
+            "env": [{"name": "KURED_NODE_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
+            "args": ["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)"],
+        }]}}},
+        "status": {"desiredNumberScheduled": 1, "numberReady": 1, "updatedNumberScheduled": 1, "observedGeneration": 1},
+    }))]);
+    let rows =
+        [(gated, "gated"), (kured(None), "not-gated"), (known(vec![]), "not-installed"), (failed("no"), "unknown")];
+    for (daemon_sets, expected) in rows {
+        for settings in ["mode = 'observe'", "mode = 'approve'", "mode = 'auto'"] {
+            let settings = Some(settings);
+            let report = World { daemon_sets: daemon_sets.clone(), settings, ..World::healthy() }.report();
+            let shown = status(&report, Style::PLAIN);
+            assert_eq!(json!(report)["kured"], expected);
+            assert_eq!(shown.starts_with("‼ NOT GATED: kured can reboot"), expected == "not-gated", "{shown}");
+            let is_blocked = expected == "gated" && shown.contains("mode observe");
+            assert_eq!(shown.contains("kured is blocked"), is_blocked, "{shown}");
+        }
     }
 }
 

@@ -29,7 +29,7 @@ pub fn status(report: &StatusReport, style: Style) -> String {
         let renewed = renewed.map(|at| format!(", renewed {}", format_ago(at, now))).unwrap_or_default();
         (Status::Pass, format!("leader: {holder}{renewed}"))
     });
-    let lines = leader.into_iter().chain([context::schedule_line(report.windows.as_ref())]);
+    let lines = leader.into_iter().chain([context::schedule_line(report.windows.as_ref(), report.kured)]);
     let locks = report.locks.iter().map(|lock| context::lock_line(lock, now));
     let running = report.reports.iter().filter_map(|row| row.line(now));
     for (severity, line) in lines.chain(locks).chain(running) {

@@ -50,7 +50,7 @@ struct Waiting<'a> {
     place: Place<'a>,
     /// The position of its lane.
     lane: usize,
-    /// The end of a run that is known to exclude this one.
+    /// Its earliest start, or the end of a run that is known to exclude this one.
     not_before: Timestamp,
 }
 
@@ -239,7 +239,12 @@ impl<'a> Timeline<'a> {
                 Some((_, _, left)) => *left += 1,
                 None => lanes.push((lane, place, 1)),
             }
-            waiting.push(Waiting { entry, place, lane: position, not_before: Timestamp::MIN });
+            waiting.push(Waiting {
+                entry,
+                place,
+                lane: position,
+                not_before: entry.earliest.unwrap_or(Timestamp::MIN),
+            });
         }
         // Each pass moves to a later event, and only a start adds events.
         while !waiting.is_empty() {
@@ -263,6 +268,7 @@ impl<'a> Timeline<'a> {
             });
             let of_slots = self.slots.iter().flat_map(|slot| [slot.ends, slot.frees]);
             let events = of_slots.chain(self.rounds.values().map(|round| round.window.starts_at));
+            let events = events.chain(waiting.iter().map(|one| one.not_before));
             let Some(next) = events.filter(|at| now < *at && *at < Timestamp::MAX).min() else { break };
             self.now = next;
         }

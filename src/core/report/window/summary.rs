@@ -71,7 +71,7 @@ pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
     let mode = match (verdict, results.skipped.first()) {
         (WindowVerdict::Observed, None) => "observe mode started no run; ".to_owned(),
         (WindowVerdict::Observed, Some(oldest)) => {
-            format!("observe mode has blocked kured since {}; ", oldest.reported.asked_at)
+            format!("observe mode has held back requests since {}; ", oldest.reported.asked_at)
         }
         _ => String::new(),
     };

@@ -209,7 +209,7 @@ fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
 #[test]
 fn observe_mode_reports_what_would_have_started() {
     let expected = [
-        "observed info: observe mode has blocked kured since 2026-11-30T01:00:00Z; 1 node would have started (n1); 1 \
+        "observed info: observe mode has held back requests since 2026-11-30T01:00:00Z; 1 node would have started (n1); 1 \
          node waiting (n3)",
         "window report: n1 would have started; n3 waiting",
         "n1 passed all gates, but the mode is observe",

@@ -126,7 +126,7 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "observe",
         configure: |settings| settings.mode = Mode::Observe,
         verdict: "observed",
-        report_contains: &["observe mode has blocked kured since", "3 nodes would have started (n1, n2, n3)"],
+        report_contains: &["observe mode has held back requests since", "3 nodes would have started (n1, n2, n3)"],
         ..ALL_BLOCKED
     },
     // A volume whose only replica is on n2 blocks only that node. A rebuilding volume blocks all nodes.

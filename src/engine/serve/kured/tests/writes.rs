@@ -129,3 +129,26 @@ async fn the_metric_at_kureds_port_confirms_a_pending_request() {
         assert_eq!(fixture.fake.writes().len(), writes);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn records_once_that_the_backoff_holds_a_request_back() {
+    let fixture = Fixture::simulated();
+    let ended = fixture.env.clock.now() - maint_core::jiff::SignedDuration::from_secs(60);
+    fixture.change(|world| {
+        world.records[0]["metadata"]["creationTimestamp"] = json!(ended);
+        world.records[0]["spec"]["action"] = json!("pod");
+        world.records[0]["spec"]["bootID"] = world.node["status"]["nodeInfo"]["bootID"].clone();
+        world.records[0]["status"] = json!({"phase": "Failed", "stepStartedAt": ended});
+    });
+    fixture.query(None).await;
+    assert!(fixture.fake.writes().is_empty(), "the query is not confirmed");
+    fixture.wait_for_rate_limit().await;
+    let answer = fixture.query(KURED).await;
+    assert!(answer.ends_with("because the last run did not reboot it"), "{answer}");
+    assert_eq!(fixture.fake.writes(), [format!("asked worker2-1 0 Kured {answer}")]);
+    let asked = json!({"at": fixture.env.clock.now(), "answer": answer, "source": "kured"}).to_string();
+    fixture.change(|world| world.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": asked}));
+    fixture.wait_for_rate_limit().await;
+    fixture.query(KURED).await;
+    assert_eq!(fixture.fake.writes().len(), 1);
+}

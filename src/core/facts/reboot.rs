@@ -1,0 +1,29 @@
+//! The fields of a Maintenance that say which boot it ends and which one follows.
+
+use super::{Fields, Malformed};
+
+/// The reboot of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Reboot {
+    /// `status.reboots`: the boot ID must change.
+    pub is_required: bool,
+    /// Whether `status.committedAt` is set.
+    pub is_committed: bool,
+    /// `status.node.bootIdBefore`; empty before the start.
+    pub boot_id_before: String,
+    /// `status.node.bootIdAfter`; empty until the node has returned.
+    pub boot_id_after: String,
+}
+
+impl Reboot {
+    pub(super) fn of(status: &Fields<'_>) -> Result<Self, Malformed> {
+        let node = status.optional_object("node")?;
+        let boot_id = |key: &str| node.as_ref().map_or(Ok(None), |node| node.optional_str(key));
+        Ok(Self {
+            is_required: status.optional_bool("reboots")? == Some(true),
+            is_committed: status.optional_str("committedAt")?.is_some(),
+            boot_id_before: boot_id("bootIdBefore")?.unwrap_or_default().to_owned(),
+            boot_id_after: boot_id("bootIdAfter")?.unwrap_or_default().to_owned(),
+        })
+    }
+}

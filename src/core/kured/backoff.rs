@@ -1,0 +1,95 @@
+//! The wait between a run that did not reboot its node and the next unattended request for the same boot. It prevents a
+//! run that fails immediately from creating a Maintenance on every kured tick.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::api::names::ANNOTATION_ASKED;
+use crate::api::record::Maintenance;
+use crate::api::{Document as _, LastQuery, Outcome, Time};
+use crate::config::Scope;
+use crate::facts::{self, Node};
+
+/// The wait per attempt in the same boot.
+const PER_ATTEMPT: SignedDuration = SignedDuration::from_mins(10);
+/// Further attempts do not lengthen the wait.
+const MAX_ATTEMPTS: i32 = 12;
+
+/// What the backoff needs to know of a Maintenance.
+#[derive(Debug, Clone, Copy)]
+pub struct Attempt<'a> {
+    /// The name of the Maintenance.
+    pub name: &'a str,
+    pub(super) boot_id: Option<&'a str>,
+    scope: &'a str,
+    reboots: bool,
+    outcome: &'a str,
+    created: Option<Timestamp>,
+    ended: Option<Timestamp>,
+    asked: Option<&'a String>,
+}
+
+impl<'a> From<&'a Maintenance> for Attempt<'a> {
+    fn from(record: &'a Maintenance) -> Self {
+        let status = record.status.as_ref();
+        let started_in = || Some(status?.node.as_ref()?.boot_id_before.as_str());
+        Self {
+            name: record.name(),
+            boot_id: record.spec.boot_id.as_deref().or_else(started_in),
+            scope: &record.spec.scope,
+            reboots: status.is_some_and(|status| status.reboots),
+            outcome: status.map_or("", |status| status.outcome.as_str()),
+            created: record.created(),
+            ended: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
+            asked: record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED)),
+        }
+    }
+}
+
+impl<'a> From<&'a facts::Maintenance> for Attempt<'a> {
+    fn from(run: &'a facts::Maintenance) -> Self {
+        Self {
+            name: &run.metadata.name,
+            boot_id: [run.request.boot_id.as_str(), run.reboot.boot_id_before.as_str()]
+                .into_iter()
+                .find(|id| !id.is_empty()),
+            scope: &run.scope,
+            reboots: run.reboot.is_required,
+            outcome: &run.outcome,
+            created: run.created,
+            ended: run.step_started,
+            asked: run.metadata.annotations.get(ANNOTATION_ASKED),
+        }
+    }
+}
+
+/// A backoff that has not ended.
+#[derive(Debug, Clone, Copy)]
+pub struct Backoff<'a> {
+    /// When it ends.
+    pub until: Timestamp,
+    /// The latest attempt.
+    pub last: Attempt<'a>,
+}
+
+impl<'a> Backoff<'a> {
+    /// The backoff after the node's finished Maintenances. A run that was not meant to reboot the node is no attempt,
+    /// and neither is a request that another one superseded.
+    pub fn of(node: &Node, runs: impl IntoIterator<Item = impl Into<Attempt<'a>>>, now: Timestamp) -> Option<Self> {
+        let counts = |run: &Attempt<'_>| {
+            run.boot_id == Some(node.boot_id.as_str())
+                && (run.scope == Scope::DEFAULT || run.reboots)
+                && run.outcome != Outcome::Superseded.as_str()
+        };
+        let attempts: Vec<Attempt<'a>> = runs.into_iter().map(Into::into).filter(counts).collect();
+        let last = *attempts.iter().max_by_key(|run| (run.created, run.name))?;
+        let times = i32::try_from(attempts.len()).unwrap_or(MAX_ATTEMPTS).min(MAX_ATTEMPTS);
+        let until = last.created?.checked_add(PER_ATTEMPT.saturating_mul(times)).ok()?;
+        (now < until).then_some(Self { until, last })
+    }
+
+    /// When kured requested a reboot after the latest attempt had ended, if that is recorded.
+    pub fn requested_at(&self) -> Option<Timestamp> {
+        let query = LastQuery::parse(self.last.asked?).ok().filter(LastQuery::is_confirmed)?;
+        (Some(query.at) > self.last.ended.or(self.last.created)).then_some(query.at)
+    }
+}

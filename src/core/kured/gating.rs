@@ -1,0 +1,105 @@
+//! Whether kured asks maint before it reboots a node, and which nodes it is rebooting.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::lock::Entry;
+use super::{ConfigIssue, Flag, Flags, LockLocations, find_locks, hold, kured_container, lint_flags};
+use crate::api::{Reason, Status};
+use crate::config::Settings;
+use crate::facts::Facts;
+
+/// Stands for the name of a pod's node in the flags of a pod template.
+const NODE: &str = "NODE";
+
+crate::api::names! {
+    /// Whether maint's refusal stops kured.
+    Gating, "gating", {
+        /// No DaemonSet runs a kured pod.
+        NotInstalled = "not-installed",
+        /// Every kured asks maint and obeys a refusal.
+        Gated = "gated",
+        /// The flags cannot be read, or the pods may still have other flags than their template.
+        Unknown = "unknown",
+        /// A kured does not ask maint, or can ignore a refusal.
+        NotGated = "not-gated",
+    }
+}
+
+/// Judges the pod templates by the rules of gate `kured`. Also returns the causes of [`Gating::NotGated`].
+pub fn gating(facts: &Facts, settings: &Settings, now: Timestamp) -> (Gating, BTreeSet<ConfigIssue>) {
+    let mut is_unknown = matches!(find_locks(facts), LockLocations::Unreadable(_));
+    let (mut is_installed, mut causes) = (false, BTreeSet::new());
+    for daemon_set in facts.daemon_sets.good().filter(|one| one.desired > 0) {
+        let Some(container) = kured_container(daemon_set) else { continue };
+        is_installed = true;
+        is_unknown |= !daemon_set.is_rolled_out();
+        for issue in lint_flags(&Flags::of(container, Some(NODE)), NODE, settings, now) {
+            let concerns_query = matches!(
+                issue.flag,
+                None | Some(Flag::PrometheusUrl | Flag::NodeId | Flag::AlertFilterRegexp | Flag::AlertFilterMatchOnly)
+            );
+            match (issue.status, issue.reason) {
+                (Status::Block, Reason::KuredNotGated | Reason::KuredFilterHidesAnswer) => {
+                    causes.insert(issue);
+                }
+                (status, _) => is_unknown |= concerns_query && status >= Status::Unknown,
+            }
+        }
+    }
+    let gating = match (causes.is_empty(), is_unknown, is_installed) {
+        (false, ..) => Gating::NotGated,
+        (true, true, _) => Gating::Unknown,
+        (true, false, true) => Gating::Gated,
+        (true, false, false) => Gating::NotInstalled,
+    };
+    (gating, causes)
+}
+
+/// The entries of kured's locks that kured acts on, or `None` if the locks cannot be found. kured takes its lock before
+/// it cordons its node, and releases it after the uncordon. It disowns an entry that has expired.
+pub fn active_entries(facts: &Facts, now: Timestamp) -> Option<Vec<Entry>> {
+    let locations = match find_locks(facts) {
+        LockLocations::Found(locations) => locations,
+        LockLocations::NotInstalled => Vec::new(),
+        LockLocations::Unreadable(_) => return None,
+    };
+    let locks = locations.iter().filter(|one| !one.runners.is_empty()).filter_map(|one| hold::read(one).ok()?);
+    Some(locks.flat_map(|lock| lock.entries).filter(|one| !hold::is_maint_entry(one) && !one.is_expired(now)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::gates::testing::{known, kured_daemon_set, now};
+
+    fn with_args(daemon_set: &mut Value, args: &[&str]) {
+        daemon_set["spec"]["template"]["spec"]["containers"][0]["args"] = json!(args);
+    }
+
+    #[test]
+    fn kured_is_gated_only_if_its_flags_show_it() {
+        const URL: &str = "--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)";
+        let rows: [(&str, fn(&mut Value), Gating); 8] = [
+            ("the guide's flags", |_| {}, Gating::Gated),
+            ("a period that is too long", |set| with_args(set, &[URL, "--period=9h"]), Gating::Gated),
+            ("no URL", |set| with_args(set, &[]), Gating::NotGated),
+            ("another server", |set| with_args(set, &["--prometheus-url=http://prometheus"]), Gating::NotGated),
+            ("a filter hides the refusal", |set| with_args(set, &[URL, "--alert-filter-regexp=.*"]), Gating::NotGated),
+            ("an invalid filter", |set| with_args(set, &[URL, "--alert-filter-regexp=("]), Gating::Unknown),
+            ("old pods remain", |set| set["status"]["updatedNumberScheduled"] = json!(1), Gating::Unknown),
+            ("no pods", |set| set["status"]["desiredNumberScheduled"] = json!(0), Gating::NotInstalled),
+        ];
+        for (row, change, expected) in rows {
+            let mut daemon_set = kured_daemon_set();
+            change(&mut daemon_set);
+            let facts = Facts { daemon_sets: known(&[daemon_set]), ..Facts::default() };
+            let (found, causes) = gating(&facts, &Settings::default(), now());
+            assert_eq!((found, causes.is_empty()), (expected, expected != Gating::NotGated), "{row}");
+        }
+        assert_eq!(gating(&Facts::default(), &Settings::default(), now()).0, Gating::Unknown, "not read");
+    }
+}

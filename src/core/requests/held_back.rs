@@ -1,0 +1,66 @@
+//! The nodes that get no unattended request for now, because their last run did not reboot them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+use super::{Need, due};
+use crate::api::{Phase, Time};
+use crate::config::Settings;
+use crate::facts::{Facts, Maintenance};
+use crate::kured::backoff::Backoff;
+use crate::kured::request::REQUESTED_BY;
+
+/// The backoff of a node, and the request that it holds back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct HeldBack {
+    /// When the node can get a request again.
+    pub until: Timestamp,
+    /// The run that did not reboot the node.
+    pub last_run: String,
+    /// What requests a reboot; `None` if no request is known.
+    pub requested_by: Option<String>,
+}
+
+impl fmt::Display for HeldBack {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "held back until {}, because run {} did not reboot the node", Time::from(self.until), self.last_run)
+    }
+}
+
+impl HeldBack {
+    /// Describes the request, if one is known.
+    pub fn request(&self) -> Option<String> {
+        self.requested_by.as_ref().map(|by| format!("by {by}, {self}"))
+    }
+}
+
+/// The nodes without an active Maintenance that are in a backoff, by name.
+pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap<String, HeldBack> {
+    let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    for run in facts.maintenances.good() {
+        by_node.entry(&run.node_name).or_default().push(run);
+    }
+    by_node.retain(|_, runs| !runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending));
+    let of_node = |(name, runs): (&str, Vec<&Maintenance>)| {
+        let backoff = Backoff::of(facts.nodes.named(name)?, runs, now)?;
+        let requested_by = backoff.requested_at().map(|_| REQUESTED_BY.to_owned());
+        Some((name.to_owned(), HeldBack { until: backoff.until, last_run: backoff.last.name.to_owned(), requested_by }))
+    };
+    let mut found: BTreeMap<String, HeldBack> = by_node.into_iter().filter_map(of_node).collect();
+    if found.is_empty() {
+        return found;
+    }
+    for one in due(facts, settings, now) {
+        if let Some(held) = found.get_mut(&one.node.metadata.name) {
+            held.requested_by.get_or_insert(match one.need {
+                Need::Trigger(trigger) => trigger.name,
+                Need::Unserved(_) => "a user".to_owned(),
+            });
+        }
+    }
+    found
+}
