@@ -1723,6 +1723,16 @@ spec:
                       - status
                       type: object
                     type: array
+                  rebooted:
+                    description: The first 100 nodes that rebooted outside maint, in any round of the post-check.
+                    items:
+                      type: string
+                    type: array
+                  rebootedByKured:
+                    description: Those of `rebooted` for which kured held its lock at the time.
+                    items:
+                      type: string
+                    type: array
                   round:
                     default: 0
                     description: >-

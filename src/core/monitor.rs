@@ -1,9 +1,9 @@
 //! The leader's checks between runs: automatic post-checks and the periodic sweep of the matrix. This module is pure.
 //!
-//! `causes` detects boots and API server restarts that need a post-check. `post_check` drives the report from running
-//! to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep` reports broken and recovered paths,
-//! `halts` announces a halt and its end, `breaker` does so for the circuit breaker, `dns` checks cluster DNS, and
-//! `conditions` derives the node conditions.
+//! `causes` detects boots and API server restarts that need a post-check, and `reboots` finds out who caused them.
+//! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep`
+//! reports broken and recovered paths, `halts` announces a halt and its end, `breaker` does so for the circuit breaker,
+//! `dns` checks cluster DNS, and `conditions` derives the node conditions.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -16,6 +16,7 @@ mod dns;
 mod halts;
 mod outages;
 mod post_check;
+mod reboots;
 mod reports;
 mod sweep;
 #[cfg(test)]
@@ -87,6 +88,7 @@ pub struct Step {
 #[derive(Debug, Clone, Default)]
 pub struct MonitorState {
     outages: outages::Outages,
+    kured_locks: reboots::KuredLocks,
     settling: post_check::Settling,
     sweeps: sweep::Sweeps,
     dns: dns::DnsChecks,
@@ -114,7 +116,8 @@ impl MonitorState {
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
-        let causes = causes::find(input, &mut next.outages);
+        next.kured_locks.observe(input);
+        let causes = causes::find(input, &mut next.outages, &next.kured_locks);
         let checked = post_check::step(input, &causes, &mut next.settling);
         let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|(_, status)| status));
         let (dns, dns_report) = next.dns.step(input).unzip();

@@ -6,10 +6,11 @@ use jiff::Timestamp;
 
 use super::boots::Boots;
 use super::outages::Outages;
+use super::reboots::{self, KuredLocks, Reboot};
 use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
-use crate::api::{Phase, ReportKind, after};
-use crate::facts::Node;
+use crate::api::{CheckRecord, Phase, ReportKind, after};
+use crate::facts::{Maintenance, Node};
 use crate::gates::nodes::is_ignored;
 use crate::matrix::Readiness;
 use crate::plan::is_verified;
@@ -24,6 +25,8 @@ const SKEW_SECONDS: i64 = 30;
 pub(super) struct Causes<'a> {
     /// Nodes that have rebooted since their last known boot.
     pub booted: Vec<&'a Node>,
+    /// The reboots of `booted` that no run caused.
+    pub outside: Vec<Reboot<'a>>,
     /// Nodes that were never checked: new nodes, or all nodes after installation.
     pub new: Vec<&'a Node>,
     /// API servers that were down and are ready again.
@@ -48,9 +51,9 @@ impl Causes<'_> {
         self.booted.iter().chain(&self.new).copied()
     }
 
-    /// Describes the causes. Empty if there are none.
-    pub(super) fn describe(&self) -> String {
-        if self.every_node && self.new.is_empty() {
+    /// Describes the causes, and the reboots outside maint that `check` has recorded. Empty if there are none.
+    pub(super) fn describe(&self, check: &CheckRecord) -> String {
+        if self.every_node && self.new.is_empty() && check.rebooted_by_kured.is_empty() {
             return "every node booted".to_owned();
         }
         if self.every_node && self.booted.is_empty() {
@@ -59,22 +62,22 @@ impl Causes<'_> {
         fn names<'a>(nodes: &[&'a Node]) -> Vec<&'a str> {
             nodes.iter().map(|node| node.metadata.name.as_str()).collect()
         }
+        let mut unverified = names(&self.booted);
+        unverified.retain(|name| check.rebooted.iter().all(|known| known != name));
         let parts = [
-            ("", names(&self.booted), " booted and no run verified it"),
+            ("", unverified, " booted and no run verified it"),
             ("first check of ", names(&self.new), ""),
             ("API server ", self.servers.clone(), " came back"),
         ];
         let parts = parts.iter().filter(|(_, names, _)| !names.is_empty());
-        parts
-            .map(|(before, names, after)| format!("{before}{}{after}", crate::text::list(names, SHOWN)))
-            .collect::<Vec<_>>()
-            .join("; ")
+        let parts = parts.map(|(before, names, after)| format!("{before}{}{after}", crate::text::list(names, SHOWN)));
+        reboots::headline(check).into_iter().chain(parts).collect::<Vec<_>>().join("; ")
     }
 }
 
 /// Finds the causes for a post-check. If Maintenances are unreadable, this is deferred to a later poll, because a run
 /// may be responsible.
-pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages) -> Causes<'a> {
+pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLocks) -> Causes<'a> {
     if !input.settings.monitor.post_check {
         return Causes::default();
     }
@@ -108,8 +111,15 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages) -> Causes<'a> {
             servers.push(server.name.as_str());
         }
     }
+    let mut runs: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    for run in input.facts.maintenances.good() {
+        runs.entry(&run.node_name).or_default().push(run);
+    }
+    let runs_of = |node: &Node| runs.get(node.metadata.name.as_str()).map_or(&[][..], Vec::as_slice);
+    let outside =
+        booted.iter().copied().filter_map(|node| reboots::outside_maint(node, runs_of(node), locks)).collect();
     let due = booted.len() + new.len();
-    Causes { booted, new, servers, every_node: due > 0 && due == counted().count() }
+    Causes { booted, outside, new, servers, every_node: due > 0 && due == counted().count() }
 }
 
 /// When a run last succeeded, by node.

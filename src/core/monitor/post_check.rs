@@ -6,11 +6,12 @@ use jiff::Timestamp;
 use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
-use super::{Input, sweep};
+use super::{Input, reboots, sweep};
 use crate::api::record::{EvidenceRecord, FindingRecord, OutboxEntry, RemediationRecord};
-use crate::api::{CheckRecord, GateId, MessageKind, Policy, ReportKind, SelfResolving, Time, Verdict, after};
+use crate::api::{CheckRecord, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after};
 use crate::config::Severity;
 use crate::gates::nodes::is_ignored;
+use crate::kured::{Gating, gating};
 use crate::notification::{self, Notification};
 use crate::post_check::{CheckEntry, PostCheck, PostCheckInput, examine};
 
@@ -63,7 +64,8 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     let (report, status) = update;
     let mut check = before.unwrap_or_default();
     let was_routine = check.routine;
-    let cause = Some(causes.describe()).filter(|sentence| !sentence.is_empty());
+    reboots::record(&mut check, &causes.outside);
+    let cause = Some(causes.describe(&check)).filter(|sentence| !sentence.is_empty());
     // A report without a cause was created by a user, or by a leader that died between its two writes.
     check.all_nodes |= causes.affects_all_nodes() || (check.round == 0 && report.metadata.uid.is_some());
     check.routine = !check.all_nodes && !causes.has_restart();
@@ -117,13 +119,26 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, hea
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.1.outbox.is_empty() {
         let had_failed = !update.1.outbox.is_empty();
-        let passed = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check passed")
+        let passed = Notification::new(MessageKind::PostCheck, Severity::Info, headline("post-check passed", check))
             .lines(had_failed.then(|| "resolved: the post-check had failed".to_owned()))
             .line(format!("trigger: {}", check.cause))
             .line(format!("all checks passed for {period}{paths}"));
-        reports::queue(update, passed, input);
+        reports::queue(update, advise_gating(passed, check, input), input);
     }
     None
+}
+
+/// The result, followed by the reboots outside maint.
+fn headline(result: &str, check: &CheckRecord) -> String {
+    reboots::headline(check).map_or_else(|| result.to_owned(), |reboots| format!("{result}; {reboots}"))
+}
+
+/// Adds the remedy if kured rebooted a node and can do so again.
+fn advise_gating(notification: Notification, check: &CheckRecord, input: &Input<'_>) -> Notification {
+    if check.rebooted_by_kured.is_empty() || gating(input.facts, input.settings, input.now).0 != Gating::NotGated {
+        return notification;
+    }
+    notification.next_step(NextStep::optional("kured does not ask maint before it reboots a node; see", "maint doctor"))
 }
 
 fn run_checks(input: &Input<'_>, check: &CheckRecord) -> PostCheck {
@@ -164,10 +179,11 @@ fn handle_failure(
     }
     let severity = if blocks_runs && verdict == Verdict::Blocked { Severity::Critical } else { Severity::Warning };
     let gate = failures.first().map_or("", |failure| failure.gate.as_str());
-    let failed = Notification::new(MessageKind::PostCheck, severity, format!("post-check {how}: {gate}"))
-        .line(format!("trigger: {}", check.cause))
-        .line(format!("maint restarted nothing{meanwhile}"))
-        .needs_action(acceptance(&update.0).is_none());
+    let failed =
+        Notification::new(MessageKind::PostCheck, severity, headline(&format!("post-check {how}: {gate}"), check))
+            .line(format!("trigger: {}", check.cause))
+            .line(format!("maint restarted nothing{meanwhile}"))
+            .needs_action(acceptance(&update.0).is_none());
     let failed = reports::with_failures(failed, update, &failures);
     reports::notify_failure(update, failed, is_new, input);
 }

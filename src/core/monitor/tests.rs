@@ -3,6 +3,7 @@
 mod breaker;
 mod conditions;
 mod dns;
+mod reboots;
 
 use jiff::SignedDuration;
 use serde_json::{Value, json};
@@ -144,7 +145,7 @@ fn post_check_triggers() {
     #[rustfmt::skip]
     let rows: [(&str, fn(&mut Leader), &str); 18] = [
         ("nothing happened", |_| {}, ""),
-        ("a boot", |l| l.boots("worker2"), "worker2 booted and no run verified it"),
+        ("a boot", |l| l.boots("worker2"), "worker2 rebooted outside maint"),
         ("power-on", |l| for name in NODES { l.boots(name) }, "every node booted"),
         ("the first day", |l| for name in NODES { l.node(name)["metadata"]["annotations"] = json!({}) }, "no node has been verified yet"),
         ("a new worker", |l| l.joins("w4"), "first check of w4"),
@@ -152,7 +153,7 @@ fn post_check_triggers() {
         ("switched off", |l| { l.boots("worker2"); l.mutate = |c| c.settings.monitor.post_check = false }, ""),
         ("a run has the node", |l| { l.boots("worker2"); l.run("Held", 900) }, ""),
         ("the run is about to mark it verified", |l| { l.boots("worker2"); l.run("Succeeded", 1) }, ""),
-        ("a boot long after a run", |l| { l.boots("worker2"); l.run("Succeeded", 900) }, "worker2 booted and no run verified it"),
+        ("a boot long after a run", |l| { l.boots("worker2"); l.run("Succeeded", 900) }, "worker2 rebooted outside maint"),
         ("Maintenances cannot be read", |l| { l.boots("worker2"); l.mutate = |c| {
             c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
         } }, ""),
@@ -241,7 +242,7 @@ fn acceptance_covers_only_the_current_round() {
     assert_eq!((leader.poll_times(1, BROKEN_PATH).as_str(), leader.control()), ("r", Status::Block));
     assert_eq!((leader.poll_times(2, BROKEN_PATH).as_str(), leader.control()), ("rb", Status::Block));
     let status = leader.reports[0].status.as_ref().unwrap();
-    assert!(status.message.starts_with("post-check (worker2 booted"), "{status:?}");
+    assert!(status.message.starts_with("post-check (worker2 rebooted"), "{status:?}");
     assert!(!status.check.as_ref().unwrap().routine);
     leader.reports[0].spec.accepted = Some(Acceptance { by: "ops".into(), round: 1, ..Acceptance::default() });
     assert_eq!((leader.control(), leader.verified_nodes().len()), (Status::Warn, 0));
@@ -349,7 +350,12 @@ fn failed_post_check_is_repeated_until_it_passes() {
     leader.boots("worker2");
     assert_eq!((leader.poll_times(7, SOON).as_str(), leader.open()), ("rrbbbbb", vec!["critical"]));
     let [_, reminder] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
-    assert!(reminder.starts_with("post-check failed: kubelet-reachability (reminder)\nAction needed"), "{reminder}");
+    assert!(
+        reminder.starts_with(
+            "post-check failed: kubelet-reachability; worker2 rebooted outside maint (reminder)\nAction needed"
+        ),
+        "{reminder}"
+    );
     assert_eq!((leader.poll_times(3, HEALTHY).as_str(), leader.open().len()), ("bbc", 0));
 }
 

@@ -44,6 +44,12 @@ pub struct CheckRecord {
     /// ID so that thousands fit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub boots: Vec<String>,
+    /// The first 100 nodes that rebooted outside maint, in any round of the post-check.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rebooted: Vec<String>,
+    /// Those of `rebooted` for which kured held its lock at the time.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rebooted_by_kured: Vec<String>,
     /// The findings as of the last change, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingRecord>,

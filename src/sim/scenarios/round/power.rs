@@ -95,7 +95,8 @@ fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
             assert_eq!(sim.mail.kinds().iter().filter(|kind| *kind == "halt").count(), 2);
         });
         assert_nothing_was_touched(&round);
-        let passed = "post-check passed\n- trigger: every node booted\n- all checks passed";
+        let passed =
+            "post-check passed; n1, n2, n3 rebooted outside maint\n- trigger: every node booted\n- all checks passed";
         let texts = &round.history.notifications;
         assert!(texts.iter().any(|(_, text)| text.starts_with(passed)), "{texts:?}");
     }

@@ -1,0 +1,89 @@
+//! Tells the reboots outside maint from those of its runs, and finds out whether kured performed them.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::Input;
+use crate::api::names::ANNOTATION_PROVEN;
+use crate::api::{CheckRecord, Document as _, VerifiedBoot};
+use crate::facts::{Maintenance, Node};
+use crate::kured::active_entries;
+use crate::post_check::SHOWN;
+use crate::text::list;
+
+/// Maximum number of nodes that a report names.
+const MAX_NAMES: usize = 100;
+
+/// When kured took its lock, by node. kured releases it soon after the reboot, so the previous poll counts too.
+#[derive(Debug, Clone, Default)]
+pub(super) struct KuredLocks {
+    previous: BTreeMap<String, Timestamp>,
+    current: BTreeMap<String, Timestamp>,
+}
+
+impl KuredLocks {
+    pub(super) fn observe(&mut self, input: &Input<'_>) {
+        let Some(entries) = active_entries(input.facts, input.now) else { return };
+        let taken = entries.into_iter().filter_map(|entry| Some((entry.node_id, entry.created?))).collect();
+        self.previous = std::mem::replace(&mut self.current, taken);
+    }
+
+    /// Whether kured held its lock for the node when it rebooted. A lock from before the last verification belongs to
+    /// an earlier reboot.
+    fn explains(&self, node: &Node) -> bool {
+        let name = &node.metadata.name;
+        let taken = self.current.get(name).or_else(|| self.previous.get(name));
+        taken.is_some_and(|taken| verified(node).is_none_or(|boot| boot.at < *taken))
+    }
+}
+
+/// A reboot outside maint.
+pub(super) struct Reboot<'a> {
+    node: &'a str,
+    by_kured: bool,
+}
+
+fn verified(node: &Node) -> Option<VerifiedBoot> {
+    VerifiedBoot::parse(node.metadata.annotations.get(ANNOTATION_PROVEN)?).ok()
+}
+
+/// Describes the node's current boot, unless a run may have caused it and then ended without verifying it.
+pub(super) fn outside_maint<'a>(node: &'a Node, runs: &[&Maintenance], locks: &KuredLocks) -> Option<Reboot<'a>> {
+    let last_verified = verified(node);
+    let may_be_cause = |run: &&Maintenance| {
+        let reboot = &run.reboot;
+        let is_next_boot = last_verified.as_ref().is_none_or(|boot| boot.boot_id == reboot.boot_id_before);
+        reboot.is_committed
+            && reboot.is_required
+            && (reboot.boot_id_after == node.boot_id || (reboot.boot_id_after.is_empty() && is_next_boot))
+    };
+    (!runs.iter().any(may_be_cause)).then(|| Reboot { node: &node.metadata.name, by_kured: locks.explains(node) })
+}
+
+/// Adds reboots to those of the earlier rounds.
+pub(super) fn record(check: &mut CheckRecord, reboots: &[Reboot<'_>]) {
+    let has = |names: &[String], node: &str| names.iter().any(|name| name == node);
+    for &Reboot { node, by_kured } in reboots {
+        if !has(&check.rebooted, node) && check.rebooted.len() < MAX_NAMES {
+            check.rebooted.push(node.to_owned());
+        }
+        if by_kured && has(&check.rebooted, node) && !has(&check.rebooted_by_kured, node) {
+            check.rebooted_by_kured.push(node.to_owned());
+        }
+    }
+}
+
+/// `worker2 rebooted outside maint`, if any node did.
+pub(super) fn headline(check: &CheckRecord) -> Option<String> {
+    let nodes = match check.rebooted.len() {
+        0 => return None,
+        MAX_NAMES.. => format!("at least {MAX_NAMES} nodes"),
+        _ => list(&check.rebooted, SHOWN),
+    };
+    Some(match check.rebooted_by_kured.len() {
+        0 => format!("{nodes} rebooted outside maint"),
+        all if all == check.rebooted.len() => format!("kured rebooted {nodes} outside maint"),
+        _ => format!("{nodes} rebooted outside maint, {} by kured", list(&check.rebooted_by_kured, SHOWN)),
+    })
+}
