@@ -71,6 +71,7 @@ impl Api {
             Some("pods") => "PodList",
             Some("configmaps") => "ConfigMapList",
             Some("daemonsets") => "DaemonSetList",
+            Some("volumeattachments") => "VolumeAttachmentList",
             Some("maintenancereports") => "MaintenanceReportList",
             _ => "MaintenanceList",
         };

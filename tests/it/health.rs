@@ -69,6 +69,29 @@ fn status_doctor_and_report_agree() {
 }
 
 #[test]
+fn a_problem_that_a_run_left_is_shown_while_it_lasts() {
+    let run = json!({
+        "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "worker1-a"},
+        "spec": {"nodeName": "worker1", "scope": "reboot", "action": "kured", "trigger": "manual"},
+        "status": {
+            "phase": "Succeeded", "outcome": "Proven", "stepStartedAt": "2020-01-01T00:00:00Z",
+            "regressions": [{"gate": "attachments", "object": "VolumeAttachment csi-1"}],
+        },
+    });
+    let stale = json!({
+        "metadata": {"name": "csi-1"}, "status": {"attached": true},
+        "spec": {"attacher": "a", "nodeName": "deleted", "source": {"persistentVolumeName": "data"}},
+    });
+    for attachments in [vec![stale], Vec::new()] {
+        let lasts = !attachments.is_empty();
+        let api = healthy().list(MAINTENANCES, vec![run.clone()]);
+        let status = api.list("/apis/storage.k8s.io/v1/volumeattachments", attachments).maint(&["status"]);
+        let parts = ["DEGRADED since the run of worker1", "maint explain VolumeAttachmentStale"];
+        assert!(status.code == 0 && parts.iter().all(|part| status.stdout.contains(part) == lasts), "{status}");
+    }
+}
+
+#[test]
 fn the_lack_of_a_sweep_report_is_no_error() {
     let run = healthy().maint(&["report", "sweep"]);
     assert!(run.code == 0 && run.stdout.starts_with("the service has reported no broken path"), "{run}");

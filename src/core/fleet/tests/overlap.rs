@@ -133,6 +133,20 @@ fn another_run_excuses_only_its_own_replica() {
 }
 
 #[test]
+fn a_detached_replica_on_the_node_of_another_run_warns_only_if_it_has_failed() {
+    fn detach(world: &mut World, healthy: &[&str], failed: &[&str]) {
+        degrade(world, healthy, failed);
+        power_off(world, "g1");
+        let status = &mut world.named(LonghornVolumes, "data")["status"];
+        (status["state"], status["robustness"]) = (json!("detached"), json!("unknown"));
+    }
+    let at_settle = |change: fn(&mut World)| beside(GateId::LonghornVolumes, Moment::Settle, "Returning", change);
+    let away = at_settle(|world| detach(world, &["worker1", "g1"], &[]));
+    assert!(away.status == Status::Pass && away.message.contains("1 degraded"), "{away:?}");
+    assert_eq!(at_settle(|world| detach(world, &["worker1"], &["g1"])).status, Status::Warn);
+}
+
+#[test]
 fn other_runs_use_up_the_tolerance_for_failing_workers() {
     for (runs, expected) in [(&["a2"][..], Status::Warn), (&["a2", "a3"], Status::Block)] {
         let mut world = world(&WORKERS);

@@ -13,7 +13,8 @@ fn undisturbed(transport: Transport, shape: &Shape) -> RoundResult {
     let details = round.details();
     assert_eq!((&round.violations, &round.end.left), (&Vec::new(), &Vec::new()), "{details}");
     assert_eq!(round.ends(), vec!["Succeeded Proven"; shape.requested.len()], "{details}");
-    assert!(!details.contains("Held"), "{details}");
+    // No run is held, leaves a problem, or waits for Longhorn again after the previous one has settled.
+    assert!(["Held", "new problem", "must stay healthy"].iter().all(|text| !details.contains(text)), "{details}");
     round
 }
 

@@ -79,7 +79,7 @@ const ROWS: &[Row] = &[
         name: "check::longhorn_attachments_forbidden",
         resource: "volumeattachments",
         source: "longhorn-attachments",
-        gates: &["longhorn-system", "backups"],
+        gates: &["longhorn-volumes", "longhorn-system", "backups"],
     },
     Row { name: "check::backups_forbidden", resource: "backups", source: "longhorn-backups", gates: &["backups"] },
     Row {
