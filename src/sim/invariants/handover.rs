@@ -205,7 +205,11 @@ fn has_run_in_flight(objects: &Objects, node: &str) -> bool {
     views::record_of(objects, node).is_some()
 }
 
-/// Checks that a DNS endpoint on another node is ready.
+fn is_only_node(objects: &Objects) -> bool {
+    views::all(objects, "", "nodes").count() == 1
+}
+
+/// Checks that a DNS endpoint on another node is ready, if there is another node.
 fn dns(objects: &Objects, node: &str) -> Option<String> {
     let of_dns = |slice: &&Value| views::label(slice, "kubernetes.io/service-name") == Some("kube-dns");
     let slices: Vec<&Value> =
@@ -217,20 +221,34 @@ fn dns(objects: &Objects, node: &str) -> Option<String> {
             && is("/conditions/terminating") != Some(true)
             && object::text(endpoint, "/nodeName") != node
     };
-    let none = !slices.is_empty() && endpoints.filter(answers).count() == 0;
+    let none = !is_only_node(objects) && !slices.is_empty() && endpoints.filter(answers).count() == 0;
     none.then(|| "no other node has a ready DNS endpoint".to_owned())
 }
 
-/// Checks that no evictable pod is left on the node.
+/// Checks that no evictable pod is left on the node, other than replacements that were created on it after the cordon,
+/// and maint and DNS on the only node.
 fn remaining_pod(objects: &Objects, record: &Value, node: &str) -> Option<String> {
     if object::text(record, "/status/strategy") != "drain" {
         return None;
     }
+    let mut taints =
+        views::node(objects, node).and_then(|one| one.at("/spec/taints")?.as_array()).into_iter().flatten();
+    let cordon = taints.find(|taint| taint["key"] == "node.kubernetes.io/unschedulable");
+    let cordoned_at = cordon.and_then(|taint| object::time(taint, "/timeAdded"));
+    let has_returned = |pod: &Value| {
+        let created = object::time(pod, "/metadata/creationTimestamp");
+        pod.at("/metadata/ownerReferences/0").is_some() && cordoned_at.is_some() && created >= cordoned_at
+    };
+    let is_needed = |pod: &Value| {
+        (object::namespace(pod) == "maint" || views::label(pod, "k8s-app") == Some("kube-dns")) && is_only_node(objects)
+    };
     let stays = |pod: &Value| {
         let owners = pod.at("/metadata/ownerReferences").and_then(Value::as_array);
         owners.into_iter().flatten().any(|owner| object::text(owner, "/kind") == "DaemonSet")
             || object::annotation(pod, "kubernetes.io/config.mirror").is_some()
             || matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
+            || has_returned(pod)
+            || is_needed(pod)
     };
     let mut pods = views::all(objects, "", "pods").filter(|(key, pod)| {
         object::text(pod, "/spec/nodeName") == node && key.namespace != ACTION_NAMESPACE && !stays(pod)
