@@ -101,7 +101,10 @@ uninstall:
   # How long the pre-delete hook waits for a run in flight.
   timeoutSeconds: 1800
 
-# Replicas never share a node. On a single node, set 1.
+# true runs one replica that tolerates the cordon, which a cluster of one node needs. auto does so if Helm finds one node
+# and the configuration has `allow_self`, as `maint init` writes it there. `helm template` and Argo CD see no nodes.
+singleNode: auto
+# Replicas never share a node.
 replicas: 2
 resources:
   # No CPU limit: a throttled leader can lose its Lease.

@@ -35,11 +35,25 @@ metadata:
     {{- end }}
 {{- end }}
 
+{{/* "true" on a cluster of one node. `lookup` finds nothing in `helm template`. */}}
+{{- define "maint.singleNode" -}}
+{{- if kindIs "bool" .Values.singleNode }}
+  {{- ternary "true" "" .Values.singleNode }}
+{{- else if dig "run" "allow_self" false (include "maint.config" . | fromToml) }}
+  {{- ternary "true" "" (eq (len ((lookup "v1" "Node" "" "").items | default list)) 1) }}
+{{- end }}
+{{- end }}
+
 {{/* What the pods of the service and of the hook have in common. */}}
 {{- define "maint.pod" -}}
 automountServiceAccountToken: true
-{{- range $key := list "imagePullSecrets" "nodeSelector" "priorityClassName" "tolerations" }}
-{{- with get $.Values $key }}
+{{- $values := pick .Values "imagePullSecrets" "nodeSelector" "priorityClassName" "tolerations" }}
+{{- if include "maint.singleNode" . }}
+{{- $cordon := dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists" "effect" "NoSchedule" }}
+{{- $_ := set $values "tolerations" (append ($values.tolerations | default list) $cordon) }}
+{{- end }}
+{{- range $key, $value := $values }}
+{{- with $value }}
 {{ dict $key . | toYaml }}
 {{- end }}
 {{- end }}

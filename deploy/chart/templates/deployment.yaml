@@ -8,7 +8,7 @@ metadata:
   {{- include "maint.metadata" (list $ "maint") | nindent 2 }}
     app.kubernetes.io/name: maint
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if include "maint.singleNode" . }}1{{ else }}{{ .Values.replicas }}{{ end }}
   strategy:
     type: RollingUpdate
     rollingUpdate:

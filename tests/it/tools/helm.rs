@@ -178,6 +178,17 @@ fn the_configuration_keeps_its_types_and_restarts_the_pods() {
 
 #[test]
 #[ignore = "needs helm"]
+fn only_a_single_node_gets_one_replica_that_tolerates_the_cordon() {
+    let allows_self = json!({"config": {"run": {"allow_self": true}}});
+    for (values, replicas, tolerates) in [(json!({"singleNode": true}), 1, true), (allows_self, 2, false)] {
+        let spec = &chart("maint", &values)["Deployment/maint/maint"]["spec"];
+        let found = spec["template"]["spec"]["tolerations"].to_string().contains("node.kubernetes.io/unschedulable");
+        assert_eq!((&spec["replicas"], found), (&json!(replicas), tolerates), "{values}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn secrets_are_mounted_and_history_is_kept() {
     for (values, name) in
         [(json!({"secrets": {"url": "a"}}), "maint-notify"), (json!({"existingSecret": "own"}), "own")]
