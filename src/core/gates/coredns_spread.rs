@@ -66,13 +66,27 @@ fn ready_nodes(count: usize) -> String {
     if count == 1 { "1 Ready node".to_owned() } else { format!("{count} Ready nodes") }
 }
 
-fn check_distinct_nodes(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, nodes: usize) {
+/// Whether a settling run has enough DNS endpoints and no pod is still starting. Nothing moves a running pod, so waiting
+/// would only hold a healthy node. The run ends with a warning instead, and no other starts until a pod has moved.
+fn is_placement_final<'a>(input: &'a GateInput<'a>, dns: &Dns<'_>, wanted: usize) -> bool {
+    let serving = dns.serving_nodes().count();
+    let pods = || placement::live_pods(&mut Draft::new(GateId::CorednsSpread, input), input);
+    input.moment == Moment::Settle
+        && input.run.is_some()
+        && serving >= wanted
+        && pods().is_some_and(|pods| pods.len() == serving)
+}
+
+fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns: &Dns<'_>, nodes: usize) {
     let wanted = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_nodes);
     if nodes < wanted {
         let message = format!("ready DNS endpoints on {} (minimum {wanted})", ready_nodes(nodes));
-        let lack =
-            Shortage { reason: Reason::CoreDNSReplicasColocated, field: "Ready nodes with an endpoint", message };
-        dns.report_shortage(draft, nodes, wanted, lack);
+        let (reason, field) = (Reason::CoreDNSReplicasColocated, "Ready nodes with an endpoint");
+        if is_placement_final(input, dns, wanted) {
+            let evidence = Evidence::new(&dns.backend, field, nodes.to_string(), format!(">= {wanted}"));
+            return draft.warn(reason, format!("{message}: {}", dns.describe()), evidence);
+        }
+        dns.report_shortage(draft, nodes, wanted, Shortage { reason, field, message });
         if wanted > 1 && placement::is_single_node(input) {
             let needs = "a second node, or `min_nodes = 1` under [coredns]".to_owned();
             draft.set_remediation(Remediation { needs, heals: SelfResolving::No, wait_ends: None });
@@ -186,6 +200,7 @@ mod tests {
         ("all still on the target at hand-over, one node accepted", |world| on(world, ["worker2", "worker2"]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, BLOCK, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker2"),
         ("k3s#9274: one node after the return", |world| { endpoints(world)[1]["conditions"]["ready"] = json!(false); world.named(SourceId::DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, settle, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not counted (not \
              ready)"),
+        ("the drain left both on one node", |world| on(world, ["worker1", "worker1"]), settle, Status::Warn, COLOCATED, "on 1 Ready node (minimum 2)"),
         ("settled with one of them on the target", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, settle, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
         ("no endpoints", |world| { *endpoints(world) = Value::Null; world.of(SourceId::DnsPods).clear(); }, start, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
         ("maint's kinds are absent", |world| drop(world.0.remove(&SourceId::Maintenances)), start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
