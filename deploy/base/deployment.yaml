@@ -41,7 +41,7 @@ spec:
           operator: Exists
       affinity:
         # Required, because a node that runs both replicas cannot be maintained: no replica could take over. With
-        # fewer nodes than replicas, one pod stays Pending. On a single node, set replicas to 1.
+        # fewer nodes than replicas, one pod stays Pending. For a single node, see README.md.
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname

@@ -9,6 +9,7 @@
 
 mod budgets;
 mod classify;
+mod dead_end;
 mod eviction;
 mod guard;
 mod history;
@@ -16,6 +17,7 @@ mod next;
 mod operator;
 mod pinning;
 mod plan;
+mod returns;
 mod rules;
 mod triggers;
 mod view;
@@ -30,13 +32,15 @@ mod testing;
 
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
 pub use classify::{Disposition, StayReason, UnevictableReason};
-pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult, PodOrigin};
+pub use dead_end::{DeadEnd, STUCK_FOR_GOOD_SECONDS};
+pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult};
 pub use guard::{failing_sibling, guarded_namespaces, is_failing};
 pub use history::EvictionHistory;
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
 pub use operator::Operator;
-pub use pinning::is_pinned;
+pub use pinning::{is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
+pub use returns::{BudgetConflict, ReturnCause, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{Treatment, TreatmentSource};
 pub use triggers::DrainTriggers;
 pub use view::{DrainInput, DrainView, PodEntry};

@@ -165,6 +165,8 @@ pub struct RunContext {
     pub addresses_before: Vec<String>,
     /// Whether the node was already cordoned when a manual run started.
     pub was_unschedulable: bool,
+    /// The [cutoff](crate::drain::cutoff) of the run's drain, once that has begun.
+    pub drain_cutoff: Option<Timestamp>,
     /// When the run was committed, once it is.
     pub committed_at: Option<Timestamp>,
     /// When the node came back, once it has.

@@ -340,7 +340,7 @@ fn excuse_kured(findings: &mut [Finding], query: &GateInput<'_>, action: Option<
 }
 
 fn drain_of(input: &Input<'_>, node: &str, action: Option<Action>) -> Drain {
-    let query = drain::DrainInput { node, settings: input.settings, action, now: input.now };
+    let query = drain::DrainInput { node, settings: input.settings, action, cutoff: None, now: input.now };
     match DrainView::of(input.facts, &query, |pod| is_action_pod(input.settings, pod)) {
         Ok(view) => Drain::Planned(Box::new(DrainPlan::of(&view, input.settings.run.drain_timeout_seconds))),
         Err(unknown) => Drain::Unknown { unknown },

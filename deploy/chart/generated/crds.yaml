@@ -672,11 +672,21 @@ spec:
                 description: Progress of the drain.
                 nullable: true
                 properties:
+                  cutoff:
+                    description: >-
+                      Pods that a controller creates on the node after this time are not evicted. RFC
+                      3339 UTC.
+                    nullable: true
+                    type: string
                   evicted:
                     default: 0
                     description: The number of evictions that the API server accepted.
                     format: int64
                     type: integer
+                  impossibleSince:
+                    description: Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
+                    nullable: true
+                    type: string
                   left:
                     default: 0
                     description: The number of pods still on the node.

@@ -302,6 +302,10 @@ macro_rules! reason_table {
         PodSkippedWithKured: No, "the pod not to be skipped, or an action other than kured";
         /// A pod can run only on this node.
         PodPinnedToNode: No, "another node that the pod can run on";
+        /// A pod can return to the cordoned node after its eviction.
+        PodReturnsToNode: No, "the pod to respect the cordon";
+        /// maint's own pod can run only on this node, and could not be replaced during the run.
+        OwnPodCannotRestart: No, "a single replica of maint that tolerates the cordon";
         /// A pod's grace period is longer than the drain timeout.
         GraceTooLong: No, "a shorter grace period, or a longer drain_timeout_seconds";
         /// A pod does not fit on any other node.

@@ -553,6 +553,12 @@ pub struct DrainRecord {
     /// The remaining pods and what each is waiting for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<String>,
+    /// Pods that a controller creates on the node after this time are not evicted. RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cutoff: Option<Time>,
+    /// Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub impossible_since: Option<Time>,
 }
 
 /// A summary of API server to kubelet reachability.

@@ -1,5 +1,6 @@
 //! Decides what happens to each pod when its node is drained.
 
+use super::returns::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
 use crate::api::Reason;
@@ -29,6 +30,12 @@ pub enum StayReason {
     Finished,
     /// A rule or label skips the pod.
     Skipped(TreatmentSource),
+    /// Its controller created it on the node after the drain began, and would do so again.
+    Returned,
+    /// maint's own pod, which no other node admits. Nothing would continue the run without it.
+    Own,
+    /// A DNS pod of the only node. kured needs it to reach maint.
+    Dns,
 }
 
 impl std::fmt::Display for StayReason {
@@ -38,6 +45,9 @@ impl std::fmt::Display for StayReason {
             Self::DaemonSet => f.write_str("DaemonSet"),
             Self::Finished => f.write_str("finished"),
             Self::Skipped(by) => write!(f, "skipped by {by}"),
+            Self::Returned => f.write_str("returned after its eviction"),
+            Self::Own => f.write_str("maint's own pod, which no other node admits"),
+            Self::Dns => f.write_str("DNS of the only node"),
         }
     }
 }
@@ -57,6 +67,8 @@ pub enum UnevictableReason {
     Budget(String),
     /// Several pods of this StatefulSet are pinned to the node, and each would wait for the other's replacement.
     PinnedStatefulSet(String),
+    /// Its replacement can return to the node, with this consequence.
+    Returns(ReturnCause, String),
 }
 
 impl std::fmt::Display for UnevictableReason {
@@ -74,6 +86,7 @@ impl std::fmt::Display for UnevictableReason {
             Self::PinnedStatefulSet(name) => {
                 write!(f, "is one of several pods of StatefulSet {name} that can run only on this node")
             }
+            Self::Returns(cause, harm) => write!(f, "{cause}, and {harm}"),
         }
     }
 }
@@ -87,6 +100,7 @@ impl UnevictableReason {
             Self::TwoBudgets(_) => Reason::DisruptionBudgetsOverlap,
             Self::Budget(_) => Reason::DisruptionBudgetPermanent,
             Self::PinnedStatefulSet(_) => Reason::StatefulSetPinned,
+            Self::Returns(..) => Reason::PodReturnsToNode,
         }
     }
 
@@ -101,6 +115,7 @@ impl UnevictableReason {
                 "remove the rule or label, or reboot with `[action.pod]` instead of kured".to_owned()
             }
             Self::TwoBudgets(_) => "change the selectors so that only one budget covers it".to_owned(),
+            Self::Returns(cause, _) => cause.remedy().to_owned(),
             Self::Budget(_) => "see its budget".to_owned(),
             Self::PinnedStatefulSet(_) => {
                 "move its members to different nodes, or let them go down together with a drain rule that sets `force`"

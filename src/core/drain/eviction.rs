@@ -28,8 +28,6 @@ pub struct Eviction {
     pub name: String,
     /// UID of the pod, so that a replacement with the same name is never evicted.
     pub uid: String,
-    /// Identifies replacements that the pod's controller creates on this node. `None` for a pod without a controller.
-    pub origin: Option<PodOrigin>,
     /// The grace period in seconds, or `None` to use the pod's own.
     pub grace_seconds: Option<i64>,
     /// The queue that the eviction belongs to.
@@ -37,18 +35,6 @@ pub struct Eviction {
     /// The `resourceVersion` of the budget or StatefulSet that the decision was based on, or empty. After a refusal,
     /// the queue waits for the budget's version to change.
     pub basis: String,
-}
-
-/// A pod's controller and its newest pod on the node at the time of the eviction.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PodOrigin {
-    /// UID of the controller.
-    pub controller: String,
-    /// `metadata.creationTimestamp` of the controller's newest pod on the node. Pods created later are replacements.
-    /// Both times come from the API server's clock.
-    pub newest: Timestamp,
-    /// How often the evicted pod had already come back to the node.
-    pub returns: usize,
 }
 
 /// An eviction and its response.

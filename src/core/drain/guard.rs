@@ -38,8 +38,12 @@ pub(super) fn is_candidate<'b>(
 
 /// Whether the pod serves cluster DNS, so that it is not evicted together with another one.
 pub(super) fn is_dns(pod: &Pod, treatment: &Treatment, settings: &Settings) -> bool {
-    treatment.keep_last_replica
-        && pod.metadata.namespace == settings.coredns.namespace
+    treatment.keep_last_replica && serves_dns(pod, settings)
+}
+
+/// Whether the pod serves cluster DNS.
+pub(super) fn serves_dns(pod: &Pod, settings: &Settings) -> bool {
+    pod.metadata.namespace == settings.coredns.namespace
         && pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
 }
 
@@ -104,10 +108,17 @@ pub(super) fn wait(
     if let Err(why) = current(&view.facts.replica_pods, now, Pod::REPLICAS.max_age_seconds) {
         return wait(format!("cannot read its other pods: {why}"));
     }
-    let others = elsewhere(view, pod, view.facts.replica_pods.good());
+    let mut others = elsewhere(view, pod, view.facts.replica_pods.good());
+    let returned = view.returned().map(|other| other.pod).filter(|other| is_same_workload(pod, other));
+    if !entry.has_returned() {
+        // A replacement on this node serves until the reboot.
+        others.extend(returned);
+    } else if others.is_empty() && i64::try_from(returned.count()).is_ok_and(|count| count >= desired) {
+        return None;
+    }
     // An earlier drain may be evicting the replicas on its cordoned node.
     let is_drained = |other: &Pod| {
-        let is_its_node = |name: &String| other.node_name.as_ref() == Some(name);
+        let is_its_node = |name: &String| other.node_name.as_ref() == Some(name) && name != view.node;
         let mut cordoned = view.facts.nodes.good().filter(|node| node.is_cordoned());
         view.earlier_drain.is_some() && cordoned.any(|node| is_its_node(&node.metadata.name))
     };

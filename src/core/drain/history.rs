@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult, PodOrigin};
+use super::eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult};
 use super::wait::WaitReason;
-use crate::facts::Pod;
 use crate::mutant;
 
 /// The initial and maximum backoff of a pod or queue, in milliseconds.
@@ -28,8 +27,6 @@ const CONFLICT: Backoff = (1_000, 5_000);
 const TWO_BUDGETS: Backoff = (30_000, 30_000);
 /// The eviction succeeded, but the pod list does not show it yet.
 const LAG: Backoff = (5_000, 5_000);
-/// An evicted pod was replaced on the same node, which is likely to happen again.
-const RESCHEDULED: Backoff = (5_000, 60_000);
 /// Load shedding without `Retry-After`. The maximum also caps `Retry-After`.
 const THROTTLED: Backoff = (1_000, 60_000);
 
@@ -178,38 +175,6 @@ impl EvictionHistory {
             }
             _ => None,
         }
-    }
-
-    /// Returns the accepted evictions of the pods that this pod replaces.
-    ///
-    /// A replacement has the name of an evicted pod, or was created by the same controller after the eviction.
-    fn predecessors<'h>(&'h self, pod: &'h Pod) -> impl Iterator<Item = &'h EvictionResult> {
-        let metadata = &pod.metadata;
-        let controller = pod.controller.as_ref().map(|owner| owner.uid.as_str()).filter(|uid| !uid.is_empty());
-        self.pods.values().map(|record| &record.result).filter(move |EvictionResult { eviction, response, .. }| {
-            let named = (&eviction.namespace, &eviction.name) == (&metadata.namespace, &metadata.name);
-            let replaces = |origin: &PodOrigin| {
-                controller == Some(origin.controller.as_str()) && metadata.created.is_some_and(|at| at > origin.newest)
-            };
-            let in_its_place = named || eviction.origin.as_ref().is_some_and(replaces);
-            in_its_place && eviction.uid != metadata.uid && *response == EvictionResponse::Accepted
-        })
-    }
-
-    /// Returns how often the pod has come back to the node after an eviction.
-    pub(super) fn returns(&self, pod: &Pod) -> usize {
-        let by_name = self.predecessors(pod).filter(|one| one.eviction.name == pod.metadata.name).count();
-        let origins = self.predecessors(pod).filter_map(|one| one.eviction.origin.as_ref());
-        origins.map(|origin| origin.returns + 1).fold(by_name, usize::max)
-    }
-
-    /// If this pod replaces evicted pods and is still in backoff, returns the number of those pods and the end of the
-    /// backoff.
-    pub(super) fn replacement_backoff(&self, pod: &Pod, now: Timestamp) -> Option<(u32, Timestamp)> {
-        let (times, last) =
-            self.predecessors(pod).fold((0, None), |(times, last), one| (times + 1, last.max(Some(one.at))));
-        let until = last? + delay(RESCHEDULED, times);
-        (now < until).then_some((times, until))
     }
 
     /// Whether an eviction that only signals the pod's operator is due. It is repeated like one that a webhook denied.

@@ -6,10 +6,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::budgets::{EvictionCheck, Refusal, check_eviction};
 use super::classify::Disposition;
-use super::eviction::{Eviction, EvictionQueue, PodOrigin};
+use super::dead_end::{self, DeadEnd};
+use super::eviction::{Eviction, EvictionQueue};
 use super::guard;
 use super::history::EvictionHistory;
 use super::operator::{Operator, database_cluster};
+use super::returns;
 use super::triggers::DrainTriggers;
 use super::view::{DrainView, PodEntry, StatefulSetLookup};
 use super::wait::{BlockedBy, WaitReason, WaitingPod};
@@ -21,9 +23,6 @@ use crate::mutant;
 /// Seconds after its grace period ends at which a pod counts as stuck.
 const STUCK_SECONDS: i64 = 60;
 
-/// A pod that has come back to the node this often is not evicted again.
-const MAX_RETURNS: usize = 2;
-
 /// The maximum number of evictions in one step. The sender keeps far fewer in flight, and sends each queue
 /// sequentially.
 pub const MAX_EVICTIONS_PER_STEP: usize = 256;
@@ -33,7 +32,8 @@ pub const MAX_EVICTIONS_PER_STEP: usize = 256;
 pub struct DrainStep {
     /// The evictions to send now. Those in one queue are sent sequentially in this order.
     pub send: Vec<Eviction>,
-    /// All pods that must still leave the node, in eviction order, including those in `send`.
+    /// All pods that must still leave the node, in eviction order, including those in `send`. They are followed by the
+    /// pods that have returned and cannot go down with the node.
     pub waiting: Vec<WaitingPod>,
     /// How many of them are terminating.
     pub terminating: usize,
@@ -43,6 +43,8 @@ pub struct DrainStep {
     pub wake_at: Option<Timestamp>,
     /// Set if no eviction can succeed, because a permission is missing or the request is invalid.
     pub fatal: Option<String>,
+    /// The waits that only a user can end.
+    pub dead_ends: Vec<DeadEnd>,
 }
 
 /// Whether a pod can be evicted, before waves and queues are considered.
@@ -61,6 +63,7 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
         to_evict.iter().map(|entry| eligibility(entry, view, history, now)).collect();
     let active_wave = current_wave(&to_evict, &states);
     let mut queues = Queues::new(view, history, now);
+    let mut waits = Vec::new();
     for (entry, state) in to_evict.iter().zip(states) {
         let why = match state {
             Eligibility::Waiting(why) => why,
@@ -79,6 +82,14 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
                 }
             }
         };
+        waits.push((*entry, why));
+    }
+    let is_drained = to_evict.is_empty();
+    waits.extend(view.returned().filter_map(|entry| Some((entry, queues.check_returned(entry, is_drained)?))));
+    let reasons: Vec<_> = waits.iter().map(|(entry, why)| (*entry, why)).collect();
+    found.triggers = DrainTriggers::of(&reasons);
+    found.dead_ends = dead_end::find(view, &reasons, now);
+    for (entry, why) in waits {
         found.wake_at = earliest(found.wake_at, wake_time(&why));
         let metadata = &entry.pod.metadata;
         found.waiting.push(WaitingPod {
@@ -88,8 +99,6 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
             why,
         });
     }
-    let reasons: Vec<_> = to_evict.iter().copied().zip(found.waiting.iter().map(|one| &one.why)).collect();
-    found.triggers = DrainTriggers::of(&reasons);
     found
 }
 
@@ -138,13 +147,6 @@ fn eligibility<'v, 'a>(
     }
     if let Some(why) = history.pod_wait(uid(entry), view.pods_at, now) {
         return Eligibility::Waiting(why);
-    }
-    let tolerates_cordon = pod.placement.tolerates_cordon;
-    if history.returns(pod) >= MAX_RETURNS {
-        return Eligibility::Waiting(WaitReason::KeepsReturning { tolerates_cordon });
-    }
-    if let Some((times, until)) = history.replacement_backoff(pod, now) {
-        return Eligibility::Waiting(WaitReason::Rescheduled { times, tolerates_cordon, until });
     }
     let check = check_eviction(entry);
     if let EvictionCheck::Refused(Refusal::NoneAllowed { operator: Some(operator), .. }) = &check
@@ -295,19 +297,28 @@ impl<'v, 'a> Queues<'v, 'a> {
             namespace: metadata.namespace.clone(),
             name: metadata.name.clone(),
             uid: metadata.uid.clone(),
-            origin: self.origin(entry),
             grace_seconds,
             queue: entry.queue.clone(),
             basis: self.basis(entry),
         })
     }
 
-    /// Returns the data that identifies this pod's replacements on the node.
-    fn origin(&self, entry: &PodEntry<'_>) -> Option<PodOrigin> {
-        let owner = entry.pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
-        let of_it = |other: &&PodEntry<'_>| other.pod.controller.as_ref().is_some_and(|one| one.uid == owner.uid);
-        let newest = self.view.entries.iter().filter(of_it).filter_map(|other| other.pod.metadata.created).max()?;
-        Some(PodOrigin { controller: owner.uid.clone(), newest, returns: self.history.returns(entry.pod) })
+    /// Returns why the node cannot go down with a pod that has returned. What only takes time matters once all other
+    /// pods have left.
+    fn check_returned(&self, entry: &PodEntry<'_>, is_drained: bool) -> Option<WaitReason> {
+        if entry.pod.is_terminating() {
+            return None;
+        }
+        if let Some(why) = returns::lasting_harm(self.view, entry) {
+            return Some(WaitReason::Returned { why, is_lasting: true });
+        }
+        if let Some(conflict) = returns::budget_conflict(self.view, entry).filter(|one| one.is_lasting || is_drained) {
+            return Some(WaitReason::Returned { why: format!("it {}", conflict.why), is_lasting: conflict.is_lasting });
+        }
+        if !is_drained {
+            return None;
+        }
+        self.check_stateful_set(entry).err().or_else(|| guard::wait(self.view, entry, |_| false, self.now))
     }
 
     /// Returns the `resourceVersion` of the queue's budget or StatefulSet, which must change before a waiting queue
@@ -357,7 +368,9 @@ impl<'v, 'a> Queues<'v, 'a> {
                 wait("its status is older than the last eviction".to_owned())
             }
             StatefulSetLookup::Found(set) => {
-                let here = self.view.to_evict().filter(|other| other.queue == entry.queue);
+                // A member that has returned counts as one on another node until it is the one to go down.
+                let returned = self.view.returned().filter(|_| entry.has_returned());
+                let here = self.view.to_evict().chain(returned).filter(|other| other.queue == entry.queue);
                 let (count, ready) =
                     here.fold((0, 0), |(count, ready), other| (count + 1, ready + i64::from(other.pod.is_ready())));
                 let healthy = set.ready_replicas.min(set.non_terminating_replicas);

@@ -17,6 +17,18 @@ pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
     })
 }
 
+/// Whether the cluster is known to have exactly one node.
+pub fn is_only_node(facts: &Facts) -> bool {
+    facts.nodes.known().is_some_and(|nodes| nodes.len() == 1)
+}
+
+/// Whether a second replica of the pod could serve from another node. The pods of a ReplicaSet share their claims, so
+/// each claim must be known to allow that.
+pub(super) fn can_share_volumes(pod: &Pod, facts: &Facts) -> bool {
+    !pod.is_controlled_by("ReplicaSet")
+        || volumes_of(pod, facts).filter(|volume| !volume.exclusive).count() == pod.placement.claims.len()
+}
+
 /// Longhorn attaches such a volume only on the node of its replica, but gives its PersistentVolume no node affinity.
 fn uses_strict_local_volume(pod: &Pod, facts: &Facts) -> bool {
     pod.placement.claims.iter().any(|claim| {

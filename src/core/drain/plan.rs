@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::budgets::{self, BudgetSummary, BudgetVerdict, EvictionCheck, Refusal, check_eviction};
 use super::classify::{Disposition, UnevictableReason};
 use super::eviction::EvictionQueue;
+use super::returns;
 use super::view::{DrainView, PodEntry};
 use super::warnings::{self, Warning, grace_of};
 use super::waves::Wave;
@@ -148,6 +149,7 @@ impl DrainPlan {
 /// Returns why a pod cannot be evicted, taking its budgets into account.
 fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<UnevictablePod> {
     let metadata = &entry.pod.metadata;
+    let returns = || Some(UnevictableReason::Returns(entry.returns?, returns::predicted_harm(view, entry)?));
     let (why, advice) = match (&entry.disposition, check_eviction(entry)) {
         (Disposition::Unevictable(_), _) if entry.pod.is_terminating() => return None,
         (Disposition::Unevictable(why), _) => (why.clone(), None),
@@ -158,11 +160,16 @@ fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSumm
                 one.verdict == BudgetVerdict::Permanent
                     && (one.namespace.as_str(), one.name.as_str())
                         == (budget.metadata.namespace.as_str(), budget.metadata.name.as_str())
-            })?;
-            let why = format!("is blocked by budget {}: {}", budget.metadata.full_name(), summary.why);
-            (UnevictableReason::Budget(why), Some(summary.advice.clone()))
+            });
+            match summary {
+                Some(summary) => {
+                    let why = format!("is blocked by budget {}: {}", budget.metadata.full_name(), summary.why);
+                    (UnevictableReason::Budget(why), Some(summary.advice.clone()))
+                }
+                None => (returns()?, None),
+            }
         }
-        _ => (UnevictableReason::PinnedStatefulSet(pinned_stateful_set(view, entry)?), None),
+        _ => (pinned_stateful_set(view, entry).map(UnevictableReason::PinnedStatefulSet).or_else(returns)?, None),
     };
     Some(UnevictablePod {
         namespace: metadata.namespace.clone(),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::view::{DrainInput, DrainView};
-use crate::api::Action;
+use crate::api::{Action, after};
 use crate::config::Settings;
 use crate::facts::{
     DaemonSet, Facts, Fields, Listed, Node, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet,
@@ -141,7 +141,7 @@ pub(super) fn with_view<T>(
     at: Timestamp,
     inspect: impl FnOnce(&DrainView<'_>) -> T,
 ) -> T {
-    let input = DrainInput { node: NODE, settings, action: Some(Action::Pod), now: at };
+    let input = DrainInput { node: NODE, settings, action: Some(Action::Pod), cutoff: Some(after(now(), -1)), now: at };
     let view = DrainView::of(facts, &input, |_| false).unwrap_or_else(|why| panic!("{why}"));
     inspect(&view)
 }

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::classify::{DaemonSets, Disposition, classify};
+use super::classify::{DaemonSets, Disposition, StayReason, classify};
 use super::eviction::EvictionQueue;
 use super::guard;
 use super::operator::Operator;
-use super::pinning::is_pinned;
+use super::pinning::{can_share_volumes, is_only_node, is_pinned};
+use super::returns::{self, ReturnCause};
 use super::rules::Treatment;
 use super::waves::Wave;
 use crate::api::Action;
-use crate::config::Settings;
+use crate::config::{Settings, Then};
 use crate::facts::{
     Facts, Item, Listed, Node, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet, TriState,
 };
@@ -26,6 +27,8 @@ pub struct DrainInput<'a> {
     pub settings: &'a Settings,
     /// What performs the reboot, if decided. kured runs its own drain.
     pub action: Option<Action>,
+    /// The [cutoff](super::cutoff) of a drain that has begun.
+    pub cutoff: Option<Timestamp>,
     /// The current time.
     pub now: Timestamp,
 }
@@ -54,6 +57,7 @@ pub struct DrainView<'a> {
 
 /// A pod and how the drain treats it.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct PodEntry<'a> {
     /// The pod.
     pub pod: &'a Pod,
@@ -69,8 +73,12 @@ pub struct PodEntry<'a> {
     pub queue: EvictionQueue,
     /// The operator that manages the pod.
     pub operator: Option<Operator>,
-    /// The pod is evicted, and its replacement can run on no other node.
+    /// The pod is evicted or has returned, and its replacement can run on no other node.
     pub pinned: bool,
+    /// Why the pod's replacement can start on the cordoned node.
+    pub returns: Option<ReturnCause>,
+    /// A second replica could serve from another node.
+    pub scalable: bool,
     /// The pod may have to stay as the last Ready replica of its workload.
     pub guarded: bool,
     /// The pod serves cluster DNS and is not evicted together with another one.
@@ -78,6 +86,16 @@ pub struct PodEntry<'a> {
 }
 
 impl PodEntry<'_> {
+    /// Whether the pod was created on the node after the drain began, and stays.
+    pub const fn has_returned(&self) -> bool {
+        matches!(self.disposition, Disposition::Stays(StayReason::Returned))
+    }
+
+    /// Whether maint leaves the pod running although `kubectl drain` would evict it, as kured's drain does.
+    pub const fn is_left_running(&self) -> bool {
+        matches!(self.disposition, Disposition::Stays(StayReason::Returned | StayReason::Own | StayReason::Dns))
+    }
+
     /// Returns the pod's wave, or `None` if the pod is not evicted.
     pub(super) const fn wave(&self) -> Option<Wave> {
         match self.disposition {
@@ -164,6 +182,16 @@ impl<'a> Workloads<'a> {
         self.replica_sets.is_some()
     }
 
+    /// The `nodeName` in the template of the pod's controller, if known.
+    fn node_name(&self, pod: &Pod) -> Option<&'a str> {
+        let owner = pod.controller.as_ref().filter(|owner| owner.group() == "apps")?;
+        match owner.kind.as_str() {
+            "StatefulSet" => self.stateful_sets.as_ref()?.get(owner.uid.as_str()).copied()?.node_name.as_deref(),
+            "ReplicaSet" => self.replica_sets.as_ref()?.get(owner.uid.as_str()).copied()?.node_name.as_deref(),
+            _ => None,
+        }
+    }
+
     /// Returns the desired replica count of the pod's controller, if known.
     pub(super) fn replicas(&self, pod: &Pod) -> Option<i64> {
         let owner = pod.controller.as_ref().filter(|owner| owner.group() == "apps")?;
@@ -235,6 +263,21 @@ fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
     }
 }
 
+/// Why a pod that could be evicted is left running.
+fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &DrainInput<'_>) -> Option<StayReason> {
+    if treatment.then != Then::Evict {
+        None
+    } else if returns::has_returned(pod, input.cutoff) {
+        Some(StayReason::Returned)
+    } else if pod.is_terminating() {
+        None
+    } else if pod.is_own(&input.settings.namespace) && is_pinned(pod, input.node, facts) {
+        Some(StayReason::Own)
+    } else {
+        (guard::serves_dns(pod, input.settings) && is_only_node(facts)).then_some(StayReason::Dns)
+    }
+}
+
 impl<'a> DrainView<'a> {
     /// Classifies a node's pods, ignoring those that match `leave_out`.
     /// Fails if the pods could not be read, or one of them is malformed.
@@ -245,6 +288,7 @@ impl<'a> DrainView<'a> {
         let budgets = Budgets::of(facts, now);
         let daemon_sets = DaemonSets::of(&facts.daemon_sets);
         let by_kured = input.action == Some(Action::Kured);
+        let workloads = Workloads::of(facts, now);
         let mut entries = Vec::new();
         for item in items {
             let pod = match item {
@@ -255,11 +299,20 @@ impl<'a> DrainView<'a> {
                 continue;
             }
             let treatment = Treatment::of(pod, &input.settings.drain);
-            let disposition = classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured);
+            let disposition = match classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured) {
+                evict @ Disposition::Evict(_) => {
+                    reason_to_leave(pod, &treatment, facts, input).map_or(evict, Disposition::Stays)
+                }
+                other => other,
+            };
             let (covering, budgets_unknown) = budgets.covering(pod);
             let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
-            let is_evicted = matches!(disposition, Disposition::Evict(_)) && !pod.is_terminating();
-            let pinned = is_evicted && is_pinned(pod, input.node, facts);
+            let is_replaced = matches!(disposition, Disposition::Evict(_) | Disposition::Stays(StayReason::Returned))
+                && !pod.is_terminating();
+            let is_bound = workloads.node_name(pod) == Some(input.node);
+            let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
+            let returns =
+                ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
             let guarded = guard::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
             let dns = guard::is_dns(pod, &treatment, input.settings);
             entries.push(PodEntry {
@@ -271,6 +324,8 @@ impl<'a> DrainView<'a> {
                 queue,
                 operator,
                 pinned,
+                returns,
+                scalable: is_replaced && !pinned && can_share_volumes(pod, facts),
                 guarded,
                 dns,
             });
@@ -278,7 +333,6 @@ impl<'a> DrainView<'a> {
         entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         let silent = |node: &Node| node.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
         let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(silent);
-        let workloads = Workloads::of(facts, now);
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
             // Unscheduled pods only improve messages. They affect no decision.
             |_| Vec::new(),
@@ -308,7 +362,12 @@ impl<'a> DrainView<'a> {
 
     /// Whether the cluster has no other node.
     pub(super) fn is_only_node(&self) -> bool {
-        self.facts.nodes.known().is_some_and(|nodes| nodes.len() == 1)
+        is_only_node(self.facts)
+    }
+
+    /// Returns the pods that were created on the node after the drain began, and stay.
+    pub fn returned(&self) -> impl Iterator<Item = &PodEntry<'a>> {
+        self.entries.iter().filter(|entry| entry.has_returned())
     }
 
     /// Returns the pods that must leave the node, including unevictable ones, in eviction order.

@@ -101,19 +101,12 @@ pub enum WaitReason {
         /// The scheduler's message.
         message: String,
     },
-    /// The pod replaces evicted pods on the same node.
-    Rescheduled {
-        /// The number of evicted predecessors.
-        times: u32,
-        /// Whether the pod tolerates the cordon. Otherwise it was bound without the scheduler.
-        tolerates_cordon: bool,
-        /// When the pod is evicted again.
-        until: Timestamp,
-    },
-    /// The pod has come back twice and is not evicted again.
-    KeepsReturning {
-        /// Whether the pod tolerates the cordon. Otherwise it was bound without the scheduler.
-        tolerates_cordon: bool,
+    /// The pod has returned and stays, but the node cannot go down with it.
+    Returned {
+        /// What prevents that.
+        why: String,
+        /// Waiting does not help.
+        is_lasting: bool,
     },
     /// Pods of another database cluster are being evicted.
     Database {
@@ -151,7 +144,10 @@ impl WaitReason {
     pub const fn depends_on_budget(&self) -> bool {
         matches!(
             self,
-            Self::Budget(_) | Self::Refused { .. } | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. }
+            Self::Budget(_)
+                | Self::Refused { .. }
+                | Self::Returned { .. }
+                | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. }
         )
     }
 
@@ -186,9 +182,7 @@ impl WaitReason {
             Self::Unscheduled { blocked_by: BlockedBy::StatefulSet(name), .. } => {
                 format!("is blocked by StatefulSet {name}")
             }
-            Self::Rescheduled { .. } | Self::KeepsReturning { .. } => {
-                "is on the node again after its eviction".to_owned()
-            }
+            Self::Returned { .. } => "is on the node again after its eviction".to_owned(),
             Self::LastReplica { workload, .. } => format!("is the last Ready replica of {workload}"),
             Self::Dns => "waits for another DNS pod to leave".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
@@ -219,16 +213,9 @@ impl WaitReason {
             }
             Self::Budget(refusal) => refusal.detail(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
-            Self::StatefulSet { why, .. } | Self::LastReplica { why, .. } => why.clone(),
+            Self::StatefulSet { why, .. } | Self::LastReplica { why, .. } | Self::Returned { why, .. } => why.clone(),
             Self::Unscheduled { replacement, message, .. } => {
                 format!("its replacement {replacement} cannot be scheduled: {}", message.trim_end_matches('.'))
-            }
-            Self::Rescheduled { times, tolerates_cordon, .. } => {
-                let count = if *times == 1 { "once".to_owned() } else { format!("{times} times") };
-                format!("evicted {count}, and {}", return_cause(*tolerates_cordon))
-            }
-            Self::KeepsReturning { tolerates_cordon } => {
-                format!("it came back twice and is not evicted again; {}", return_cause(*tolerates_cordon))
             }
             _ => String::new(),
         }
@@ -237,20 +224,9 @@ impl WaitReason {
     /// Returns when to re-evaluate the pod even if nothing changes.
     pub const fn until(&self) -> Option<Timestamp> {
         match self {
-            Self::Refused { until, .. }
-            | Self::Throttled { until }
-            | Self::Rescheduled { until, .. }
-            | Self::Failed { until, .. } => Some(*until),
+            Self::Refused { until, .. } | Self::Throttled { until } | Self::Failed { until, .. } => Some(*until),
             _ => None,
         }
-    }
-}
-
-const fn return_cause(tolerates_cordon: bool) -> &'static str {
-    if tolerates_cordon {
-        "it tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule"
-    } else {
-        "it bypasses the scheduler"
     }
 }
 

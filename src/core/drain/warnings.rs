@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::classify::{Disposition, StayReason};
 use super::guard::is_replaceable;
 use super::operator::{database_cluster, is_primary};
+use super::returns::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
 use crate::config::Then;
@@ -29,6 +30,8 @@ crate::api::names! {
         Finalizers = "finalizers",
         /// The pod tolerates the cordon and can be scheduled on this node again.
         ToleratesCordon = "tolerates-cordon",
+        /// The pod's template sets `nodeName`, so its replacement starts on this node.
+        NodeName = "node-name",
         /// The drain waits for the pod to complete.
         WaitsForCompletion = "waits-for-completion",
         /// The pod is a database primary, which its operator moves after the cordon.
@@ -88,7 +91,10 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     let mut warn = |kind, message: String| {
         found.push(Warning::new(kind, pod.metadata.full_name(), message));
     };
-    if !pod.placement.pinned_to.is_empty() && pod.placement.pinned_to.iter().all(|name| name == node) {
+    if let Some(cause) = entry.returns {
+        let kind = if cause == ReturnCause::NodeName { WarningKind::NodeName } else { WarningKind::ToleratesCordon };
+        warn(kind, format!("{cause}; it is evicted once, and the reboot stops a replacement on this node"));
+    } else if !pod.placement.pinned_to.is_empty() && pod.placement.pinned_to.iter().all(|name| name == node) {
         warn(WarningKind::Pinned, "can run only on this node and is down until the node returns".to_owned());
     }
     if !pod.placement.empty_dirs.is_empty() {
@@ -117,9 +123,6 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
             WarningKind::Finalizers,
             format!("remains until its finalizers are removed: {}", pod.finalizers.join(", ")),
         );
-    }
-    if pod.placement.tolerates_cordon {
-        warn(WarningKind::ToleratesCordon, "tolerates the cordon and can be scheduled on this node again".to_owned());
     }
     if is_primary(pod)
         && let Some(cluster) = database_cluster(pod)
@@ -186,18 +189,20 @@ fn scale_up_remedy(pod: &Pod) -> Option<String> {
 }
 
 fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
-    let mut here: BTreeMap<(String, String), (&Pod, i64)> = BTreeMap::new();
+    let mut here: BTreeMap<(String, String), (&PodEntry<'_>, i64)> = BTreeMap::new();
     for entry in view.to_evict() {
         let Some(owner) = &entry.pod.controller else { continue };
         let name = format!("{} {}/{}", owner.kind, entry.pod.metadata.namespace, owner.name);
-        here.entry((name, owner.uid.clone())).or_insert((entry.pod, 0)).1 += 1;
+        here.entry((name, owner.uid.clone())).or_insert((entry, 0)).1 += 1;
     }
     let mut found = Vec::new();
-    for ((object, _), (pod, count)) in here {
+    for ((object, _), (first, count)) in here {
+        let pod = first.pod;
         let Some(replicas) = view.workloads.replicas(pod) else { continue };
         if replicas == 1 {
-            let message = "has one replica and is unavailable until it runs elsewhere".to_owned();
-            let remedy = scale_up_remedy(pod).unwrap_or_default();
+            let until = if first.pinned { "the node returns" } else { "it runs elsewhere" };
+            let message = format!("has one replica and is unavailable until {until}");
+            let remedy = scale_up_remedy(pod).filter(|_| first.scalable).unwrap_or_default();
             found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
         } else if count >= replicas && replicas > 1 {
             if view.to_evict().any(|entry| entry.pod.controller == pod.controller && is_replaceable(view, entry)) {
@@ -259,6 +264,33 @@ mod tests {
         let lines = "warning: ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere\n  to \
              avoid downtime, scale up first: kubectl -n shop scale deployment web --replicas=2\n";
         assert!(plan.ends_with(lines), "{plan}");
+    }
+
+    #[test]
+    fn suggests_no_second_replica_where_it_cannot_help() {
+        use crate::facts::{Observation, PersistentVolume, Source as _};
+        let claim = || json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}});
+        let rows = [
+            ("a shared volume", claim(), Some("ReadWriteMany"), None, true),
+            ("an exclusive volume", claim(), Some("ReadWriteOnce"), None, false),
+            ("an unknown volume", claim(), None, None, false),
+            ("a node selector", json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": "n1"}}}), None, None, false),
+            ("nodeName", json!({}), None, Some("n1"), false),
+        ];
+        for (row, over, mode, node_name, expected) in rows {
+            let mut set = workload("web", 1, 1);
+            set["spec"]["template"] = json!({"spec": {"nodeName": node_name}});
+            let cluster =
+                Cluster { pods: vec![pod_document("a", over)], replica_sets: vec![set], ..Cluster::default() };
+            let volume = mode.map(|mode| {
+                PersistentVolume::item(&json!({"metadata": {"name": "pv"},
+                    "spec": {"accessModes": [mode], "claimRef": {"namespace": "shop", "name": "data"}}}))
+            });
+            let mut facts = cluster.facts(now());
+            facts.persistent_volumes = Observation::Known { value: volume.into_iter().collect(), at: now() };
+            let found = with_view(&facts, &settings(""), now(), |view| workload_warnings(view));
+            assert_eq!(found[0].remedy.contains("scale up"), expected, "{row}: {found:?}");
+        }
     }
 
     #[test]
@@ -375,7 +407,9 @@ mod tests {
             (
                 "tolerates",
                 warnings_for(spec(json!({"tolerations": [{"operator": "Exists"}]})), vec![], vec![]),
-                &["tolerates-cordon shop/web-0 tolerates the cordon and can be scheduled on this node again"],
+                &[
+                    "tolerates-cordon shop/web-0 tolerates the cordon and can be scheduled on this node again; it is evicted once, and the reboot stops a replacement on this node",
+                ],
             ),
             (
                 "waits",

@@ -51,6 +51,8 @@ pub struct Taint {
     pub key: String,
     /// `effect`
     pub effect: String,
+    /// `timeAdded`, which the controller manager sets on its own taints.
+    pub added: Option<jiff::Timestamp>,
 }
 
 impl Node {
@@ -153,7 +155,11 @@ fn distribution(info: &Fields<'_>) -> Result<Distribution, Malformed> {
 }
 
 fn taint(entry: &Fields<'_>) -> Result<Taint, Malformed> {
-    Ok(Taint { key: entry.str("key")?.to_owned(), effect: entry.str("effect")?.to_owned() })
+    Ok(Taint {
+        key: entry.str("key")?.to_owned(),
+        effect: entry.str("effect")?.to_owned(),
+        added: entry.optional_time("timeAdded")?,
+    })
 }
 
 fn addresses(status: &Fields<'_>, kind: &str) -> Result<Vec<String>, Malformed> {

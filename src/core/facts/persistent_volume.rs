@@ -21,6 +21,9 @@ pub struct PersistentVolume {
 }
 
 impl PersistentVolume {
+    /// The name of Longhorn's CSI driver.
+    pub const LONGHORN_DRIVER: &'static str = "driver.longhorn.io";
+
     /// Whether the pod mounts this volume's claim.
     pub fn is_used_by(&self, pod: &Pod) -> bool {
         let Some((namespace, claim)) = &self.claim else { return false };

@@ -17,6 +17,8 @@ pub struct ReplicaSet {
     pub controller: Option<OwnerReference>,
     /// Why it cannot create pods: the message of condition `ReplicaFailure`.
     pub failure: Option<String>,
+    /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
+    pub node_name: Option<String>,
 }
 
 impl ReplicaSet {
@@ -53,6 +55,14 @@ impl Source for ReplicaSet {
                 .into_iter()
                 .find(is_failure)
                 .map(|one| one.message.to_string()),
+            node_name: template_node_name(root)?,
         })
     }
+}
+
+/// Reads `spec.template.spec.nodeName` of a workload.
+pub(super) fn template_node_name(root: &Fields<'_>) -> Result<Option<String>, Malformed> {
+    let Some(template) = root.object("spec")?.optional_object("template")? else { return Ok(None) };
+    let Some(spec) = template.optional_object("spec")? else { return Ok(None) };
+    Ok(spec.optional_str("nodeName")?.map(str::to_owned))
 }

@@ -17,6 +17,8 @@ pub struct StatefulSet {
     /// are two revisions. These are the only counts from which the controller's `computeReplicaStatus` excludes
     /// terminating pods.
     pub non_terminating_replicas: i64,
+    /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
+    pub node_name: Option<String>,
 }
 
 impl Source for StatefulSet {
@@ -43,6 +45,7 @@ impl Source for StatefulSet {
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: count("readyReplicas")?,
             non_terminating_replicas: count("currentReplicas")?.saturating_add(updated),
+            node_name: super::replica_set::template_node_name(root)?,
         })
     }
 }

@@ -214,7 +214,7 @@ fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Opti
 }
 
 /// CSI driver of Longhorn (`spec.attacher`).
-const LONGHORN_DRIVER: &str = "driver.longhorn.io";
+const LONGHORN_DRIVER: &str = crate::facts::PersistentVolume::LONGHORN_DRIVER;
 
 /// Longhorn volumes by PersistentVolume name, for access modes and claim names. No verdict depends on their absence.
 struct Volumes<'a>(BTreeMap<&'a str, &'a longhorn::Volume>);

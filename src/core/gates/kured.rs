@@ -4,11 +4,14 @@
 //! during a rollout or after a change that restarted nothing. The gate applies if kured is installed and is the run's
 //! action. Outside a run, that action is assumed. The alerts of `[kured] prometheus` count too.
 //!
+//! At the start, kured's own drain must be able to evict the pods that maint leaves running, and maint must survive it.
+//!
 //! Gate `exclusive` reports other holders of kured's lock. This gate blocks if a deleted node leaves no free slot, or
 //! if another Maintenance has an entry: kured on that node may act on an earlier approval until it queries maint again.
 //! At `settle`, for any action, the run must have nothing left in any lock except its own entry.
 
 mod alerts;
+mod own_drain;
 
 use std::collections::BTreeSet;
 
@@ -28,7 +31,15 @@ use crate::kured::{
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Kured,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances, SourceId::KuredAlerts],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::DaemonSets,
+        SourceId::KuredPods,
+        SourceId::Maintenances,
+        SourceId::KuredAlerts,
+        SourceId::TargetPods,
+        SourceId::PodDisruptionBudgets,
+    ],
     reasons: &[
         Reason::KuredPodNotReady,
         Reason::KuredRollingOut,
@@ -49,12 +60,18 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KuredLockUnreadable,
         Reason::KuredWishUnconfirmed,
         Reason::KuredAlertActive,
+        Reason::OwnPodCannotRestart,
+        Reason::DisruptionBudgetPermanent,
     ],
     default_policy: Policy::Require,
     doc: "kured will reboot the node, and only when maint allows it",
     check,
     options: Options {
-        unused_at: |moment| if moment == Moment::Settle { &[SourceId::KuredAlerts] } else { &[] },
+        unused_at: |moment| match moment {
+            Moment::Start => &[],
+            Moment::Settle => &[SourceId::KuredAlerts, SourceId::TargetPods, SourceId::PodDisruptionBudgets],
+            _ => &[SourceId::TargetPods, SourceId::PodDisruptionBudgets],
+        },
         ..Options::DEFAULT
     },
 };
@@ -90,6 +107,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.moment == Moment::Start && input.trigger == Trigger::Unattended && input.run.is_some() {
         check_reboot_request(input, &mut draft, maintenances.as_deref());
     }
+    own_drain::check(&mut draft, input);
     let mut finding = draft.finish(summary);
     if !finding.blocks() {
         finding.message = [vec![finding.message], notes].concat().join("; ");

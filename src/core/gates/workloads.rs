@@ -8,7 +8,8 @@
 //! - Start, warnings only: pods pinned to the node, grace periods longer than the drain timeout, volumes that no other
 //!   node can mount, pods that fit on no other node, selected running Jobs, and fail-closed webhooks or identity
 //!   providers that run only on the target.
-//! - Handover: only DaemonSet, static, finished and skipped pods remain.
+//! - Start: a pod that can return to the cordoned node warns, and blocks if the run could then not finish.
+//! - Handover: only pods that stay remain, and the budgets of those that have returned allow their loss.
 //! - Verify: each DaemonSet that had a Ready pod on the target at the start has one again.
 //! - Settle: each other workload that had a Ready pod on the target has recovered. If the node stays cordoned, the run
 //!   does not settle and checks this at verify.
@@ -25,10 +26,11 @@
 //! Runbooks: `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
 //! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
 //! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
-//! `StatefulSetDegraded.md`
+//! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`
 
 mod capacity;
 mod impact;
+mod left_running;
 mod members;
 pub(crate) mod recovery;
 #[cfg(test)]
@@ -63,6 +65,8 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PodWithoutController,
         Reason::PodSkippedWithKured,
         Reason::PodPinnedToNode,
+        Reason::PodReturnsToNode,
+        Reason::OwnPodCannotRestart,
         Reason::GraceTooLong,
         Reason::NoRoomElsewhere,
         Reason::JobRunningOnTarget,
@@ -122,6 +126,7 @@ fn check(input: &GateInput<'_>) -> Finding {
                 Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or deleted");
             draft.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
         }
+        left_running::check_handover(&mut draft, input, &view);
         return draft.finish(format!("no pods are left to evict on {}", input.target));
     }
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
@@ -137,6 +142,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             draft.block(pod.reason, format!("pod {name} {}; {}", pod.why, pod.remedy), evidence);
         }
     }
+    left_running::check_start(&mut draft, input, &view, &plan);
     for warning in &plan.warnings {
         warn(&mut draft, input, warning);
     }
@@ -157,6 +163,7 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
         | WarningKind::EmptyDir
         | WarningKind::Finalizers
         | WarningKind::ToleratesCordon
+        | WarningKind::NodeName
         | WarningKind::WaitsForCompletion
         | WarningKind::PrimaryMoves
         | WarningKind::KubeletSilent

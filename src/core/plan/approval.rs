@@ -164,7 +164,8 @@ fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
     let label = |one: &Finding| if one.blocks() { "blocked for now" } else { "warning" };
     let mut warnings: Vec<String> =
         found.into_iter().map(|one| format!("{} ({}): {}", label(one), one.reason, one.message)).collect();
-    let input = DrainInput { node: run.node_name(), settings, action: run.action().ok(), now: run.input.now };
+    let input =
+        DrainInput { node: run.node_name(), settings, action: run.action().ok(), cutoff: None, now: run.input.now };
     let view = || DrainView::of(run.input.facts, &input, |pod| gates::is_action_pod(settings, pod));
     let mut lines = match (strategy == Strategy::Drain).then(view) {
         None => vec![format!("strategy {strategy}: no pod is evicted")],

@@ -161,12 +161,12 @@ pub(super) fn acting(run: &mut Run<'_>) {
     hand_over(run, node);
 }
 
-/// Pods that return to the node after the drain block the run like a gate.
+/// Pods that appear after the drain and cannot stay block the run like a gate.
 fn stays_drained(run: &mut Run<'_>) -> bool {
     if run.strategy() != Strategy::Drain {
         return true;
     }
-    let why = match drain::returned_pods(run) {
+    let why = match drain::remaining_pods(run) {
         None => "cannot confirm that the node is still drained".to_owned(),
         Some(names) if names.is_empty() => return true,
         Some(names) => format!("pods returned to the node: {}", format_names(&names)),

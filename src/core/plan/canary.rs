@@ -11,7 +11,7 @@ use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::{CanaryRecord, CanaryResult};
 use crate::api::{Phase, Reason, Time, after, names};
 use crate::config::Severity;
-use crate::facts::{CanaryPod, Item, Node, Source};
+use crate::facts::{CanaryPod, Item, Node, Pod, Source};
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
@@ -63,6 +63,11 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     let enabled = run.input.settings.canary.enabled;
     match current_attempt(run, node).cloned() {
         None if !enabled => return true,
+        None if waits_for_dns(run) => {
+            "all gates passed; the canary waits for DNS to start".clone_into(&mut run.status.message);
+            run.requeue_in(FAST_POLL_SECONDS);
+            return false;
+        }
         None => start_attempt(run, node),
         Some(canary) if canary.ended_at.is_none() => {}
         Some(canary) if canary.reason == Reason::Passed.as_str() => return true,
@@ -77,6 +82,12 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     }
     run.requeue_in(FAST_POLL_SECONDS);
     false
+}
+
+/// On the only node, DNS starts after the reboot too. The canary waits for it until the phase's deadline.
+fn waits_for_dns(run: &Run<'_>) -> bool {
+    let facts = run.input.facts;
+    crate::drain::is_only_node(facts) && !facts.dns_pods.good().any(Pod::is_ready) && !run.is_past_deadline()
 }
 
 fn start_attempt(run: &mut Run<'_>, node: &Node) {

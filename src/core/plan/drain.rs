@@ -1,15 +1,17 @@
 //! Selects the next evictions and records drain progress in the status. [`crate::drain`] decides which pods may be
 //! evicted.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
 use super::Effect;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::api::record::DrainRecord;
-use crate::api::{Outcome, Phase, Time, after};
+use crate::api::{Outcome, Phase, Policy, Time, after};
 use crate::drain::{
-    DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, WaitReason, WaitingPod, Warning, WarningKind,
-    next_step,
+    DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, WaitReason, WaitingPod,
+    Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::Maintenance as Record;
 
@@ -19,6 +21,8 @@ const MAX_WAITING: usize = 20;
 const VISIBILITY_SECONDS: i64 = 3;
 /// Maximum number of named workloads that have no replica during the drain.
 const MAX_NAMED_WORKLOADS: usize = 5;
+/// How long a drain must be unable to finish before it fails. A budget's status can be wrong while pods are replaced.
+const IMPOSSIBLE_SECONDS: i64 = 60;
 /// Poll interval for blocked pods. A PodDisruptionBudget change triggers an earlier step.
 const BLOCKED_POLL_SECONDS: i64 = POLL_SECONDS / 2;
 
@@ -40,6 +44,7 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
         node: run.node_name(),
         settings: run.input.settings,
         action: run.action().ok(),
+        cutoff: run.drain_cutoff(),
         now: run.input.now,
     };
     let mut view = DrainView::of(run.input.facts, &question, |pod| run.is_helper_pod(pod))?;
@@ -79,6 +84,10 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
         note_plan(run, &view);
     }
     store_progress(run, &found);
+    if let Some(drain) = run.status.drain.as_mut().filter(|drain| drain.cutoff.is_none()) {
+        drain.cutoff = cutoff(&view).map(Time::from);
+    }
+    let dead_end = confirmed_dead_end(run, &found.dead_ends);
     if found.waiting.is_empty() {
         return DrainState::Empty;
     }
@@ -97,8 +106,25 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
             let why = format!("the drain cannot finish in time: {}/{} {}", pod.namespace, pod.name, pod.why);
             DrainState::Impossible(Outcome::DrainDeadline, why)
         }
-        (None, None) => DrainState::InProgress(found.send, found.triggers),
+        (None, None) => match dead_end {
+            Some(why) => DrainState::Impossible(Outcome::DrainDeadline, format!("the drain cannot finish: {why}")),
+            None => DrainState::InProgress(found.send, found.triggers),
+        },
     }
+}
+
+/// Returns the cause once the drain has been unable to finish for [`IMPOSSIBLE_SECONDS`]. A user who overrides the gate
+/// for such a cause may intend to move the pod by hand, and has until the deadline.
+fn confirmed_dead_end(run: &mut Run<'_>, found: &[DeadEnd]) -> Option<String> {
+    let (input, now) = (run.input, run.input.now);
+    let first = found.iter().find(|one| {
+        crate::gates::spec_of(one.gate).is_some_and(|gate| gate.policy(input.settings) == Policy::Require)
+            && !input.record.spec.overrides.iter().any(|overridden| overridden.gate == one.gate.as_str())
+    });
+    let drain = run.status.drain.as_mut()?;
+    let since = drain.impossible_since.as_ref().and_then(Time::instant).unwrap_or(now);
+    drain.impossible_since = first.map(|_| Time::from(since));
+    first.filter(|_| now >= after(since, IMPOSSIBLE_SECONDS)).map(|one| one.why.clone())
 }
 
 /// Updates the counts of a drain that ends early, if the pods can be read. They lag behind the evictions.
@@ -133,10 +159,23 @@ fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
     }
 }
 
-/// The pods that are on the node after the drain, or `None` if that is unknown.
-pub(super) fn returned_pods(run: &Run<'_>) -> Option<Vec<String>> {
+/// The pods that must still leave the node after the drain, or `None` if that is unknown. Warns about those that have
+/// returned and stay.
+pub(super) fn remaining_pods(run: &mut Run<'_>) -> Option<Vec<String>> {
     let view = view(run).ok()?;
+    warn_of_returns(run, view.returned());
     Some(view.to_evict().map(|entry| entry.pod.metadata.full_name()).collect())
+}
+
+/// Names the controllers of pods that return to the node. Their pods have new names each time.
+fn warn_of_returns<'e>(run: &mut Run<'_>, entries: impl Iterator<Item = &'e PodEntry<'e>>) {
+    let name = |entry: &PodEntry<'_>| {
+        let owner = entry.pod.controller.as_ref()?;
+        Some(format!("{} {}/{}", owner.kind, entry.pod.metadata.namespace, owner.name))
+    };
+    for name in entries.filter_map(name).collect::<BTreeSet<_>>().into_iter().take(MAX_NAMED_WORKLOADS) {
+        run.warn(format!("{name} starts pods on the cordoned node; they are not evicted again, and go down with it"));
+    }
 }
 
 /// Adds a summary of the drain plan to the timeline.
@@ -145,6 +184,8 @@ fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
         run.status.limits.as_ref().map_or(run.settings().drain_timeout_seconds, |limits| limits.drain_seconds);
     let plan = DrainPlan::of(view, deadline);
     run.note(plan.verdict_line());
+    // The action can start before such a replacement exists.
+    warn_of_returns(run, view.to_evict().filter(|entry| entry.pinned && entry.returns.is_some()));
     let kinds = [WarningKind::SingleReplica, WarningKind::AllReplicasHere];
     let short: Vec<_> = plan.warnings.iter().filter(|one| kinds.contains(&one.kind)).collect();
     if let Some(note) = downtime_note(&short) {
@@ -205,9 +246,7 @@ fn line(waiting: &WaitingPod, before: &[String], now: &str) -> String {
 fn reports_block(line: &str, name: &str) -> bool {
     let says = line.strip_prefix(name).and_then(|rest| rest.strip_prefix(' '));
     says.is_some_and(|says| {
-        ["was refused", "was denied", "was not evicted", "is blocked", "is on the node again"]
-            .iter()
-            .any(|one| says.starts_with(one))
+        ["was refused", "was denied", "was not evicted", "is blocked"].iter().any(|one| says.starts_with(one))
     })
 }
 
@@ -332,13 +371,6 @@ mod tests {
                 "shop/web-0 was refused by budget web, since 2026-11-30T01:00:09Z: no",
             ),
             ("eviction retried", of(WaitReason::Evicting), vec![same], same),
-            (
-                "returned again",
-                of(WaitReason::Rescheduled { times: 2, tolerates_cordon: true, until: at(now) }),
-                vec!["shop/web-0 is on the node again after its eviction, since 2026-11-30T01:00:00Z: evicted once"],
-                "shop/web-0 is on the node again after its eviction, since 2026-11-30T01:00:00Z: evicted 2 times, and it \
-                 tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule",
-            ),
             (
                 "first eviction",
                 of(WaitReason::Evicting),

@@ -139,6 +139,10 @@ impl<'a> Run<'a> {
         self.status.node.as_ref().is_some_and(|node| node.was_unschedulable)
     }
 
+    pub(super) fn drain_cutoff(&self) -> Option<Timestamp> {
+        self.status.drain.as_ref()?.cutoff.as_ref()?.instant()
+    }
+
     // --- the cluster ---
 
     /// The items of a list that was read successfully and is not stale.
@@ -248,6 +252,7 @@ impl<'a> Run<'a> {
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
             addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),
             was_unschedulable: self.was_unschedulable(),
+            drain_cutoff: self.drain_cutoff(),
             committed_at: self.status.committed_at.as_ref().and_then(Time::instant),
             returned_at: self.status.returned_at.as_ref().and_then(Time::instant),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),

@@ -1,12 +1,13 @@
-//! The Verifying phase: the checks that must pass while the node is still cordoned.
+//! The Verifying phase: the checks that must pass before the node is uncordoned, unless it is the only one.
 
 use super::before_commit::record_return;
 use super::held;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, canary, incidents, settle};
 use crate::api::record::MatrixRecord;
-use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Strategy, Time, after};
 use crate::config::Severity;
+use crate::drain::is_only_node;
 use crate::facts::{Item, Node, Observation};
 use crate::matrix::Probe;
 use crate::mutant;
@@ -17,7 +18,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         Target::Gone => return held::back_out_for_missing_node(run),
         Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
-    if restart_if_rebooted(run, node) || update_owner_term(run, node) {
+    if restart_if_rebooted(run, node) || update_owner_term(run, node) || uncordon_only_node(run, node) {
         return;
     }
     let findings = run.findings(Moment::Verify);
@@ -52,6 +53,20 @@ pub(super) fn step(run: &mut Run<'_>) {
         return;
     }
     count_passed_sweep(run, node);
+}
+
+/// Uncordons the only node before it is verified. Its cordon protects nothing, because pods have no other place, and it
+/// keeps DNS and all other evicted pods Pending. Gates, the canary and notifications can depend on those.
+fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> bool {
+    let is_due = is_only_node(run.input.facts) && run.strategy() == Strategy::Drain && run.may_uncordon(node);
+    if !is_due || run.is_past_deadline() || !run.halt().is_free() || !run.hold_on(node).is_free() {
+        return false;
+    }
+    if run.status.cordon_off_at.is_none() {
+        run.status.cordon_off_at = Some(Time::from(run.input.now));
+        run.note("uncordoning the only node first, so that its pods can start");
+    }
+    held::release_node(run, node, false)
 }
 
 /// Restarts verification if the node rebooted again. Returns whether it did.

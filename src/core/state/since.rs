@@ -42,6 +42,8 @@ const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::PodWithoutController,
     Reason::PodSkippedWithKured,
     Reason::PodPinnedToNode,
+    Reason::PodReturnsToNode,
+    Reason::OwnPodCannotRestart,
     Reason::GraceTooLong,
     Reason::NoRoomElsewhere,
     Reason::JobRunningOnTarget,

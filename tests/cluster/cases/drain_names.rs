@@ -16,8 +16,6 @@ use crate::harness::{Cluster, wait};
 pub fn cases() -> Vec<Case> {
     vec![
         case("drain::a_successor_outlives_the_eviction_of_its_predecessor", successor_outlives),
-        // This case needs a fast controller. If it recreates the pod after maint's next poll, the drain has already
-        // finished.
         case("drain::replacements_are_evicted_by_uid", successors_are_evicted_by_uid),
     ]
 }
@@ -81,8 +79,7 @@ impl PodHistory {
     }
 }
 
-/// A StatefulSet that tolerates the cordon keeps recreating its pod on the node. Each successor gets its own eviction,
-/// with an increasing delay.
+/// A StatefulSet that tolerates the cordon recreates its pod on the node. The successor stays and does not hold the drain.
 async fn successors_are_evicted_by_uid(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let client = cluster.any_client().await?;
@@ -100,28 +97,12 @@ async fn successors_are_evicted_by_uid(cluster: Arc<Cluster>) -> Result<()> {
     ready(&client, "seat-0").await?;
     let (seen, watching) = PodHistory::start(&client, "seat-0").await?;
     let drain = Drain::start(&cluster, &[], "").await?;
-    let fragments = ["is on the node again after its eviction", "it tolerates the cordon"];
-    drain.wait_only_left("seat-0", &fragments).await?;
-    drain.wait_for("a second successor", |_| seen.all().len() > 2).await?;
-    let replaced: Vec<_> = seen.all().into_iter().filter(|(_, gone)| *gone).map(|(uid, _)| uid).collect();
-    client.merge(&format!("{sets}/seat"), &json!({ "spec": { "replicas": 0 } })).await?;
     drain.ensure_drained().await?;
+    wait::until(wait::SHORT, "the successor", || async { Ok((seen.all().len() > 1).then_some(())) }).await?;
     watching.abort();
-    let evictions = drain.evictions("seat-0")?;
-    // Only maint removes these pods until the StatefulSet is scaled down.
-    for uid in &replaced {
-        let of_it = evictions.iter().filter(|entry| uid_in(entry) == Some(uid) && accepted(entry)).count();
-        ensure!(of_it == 1, "{uid} was evicted {of_it} times: {evictions:?}");
-    }
-    let times: Vec<jiff::Timestamp> = evictions.iter().map(|entry| entry.time.parse()).collect::<Result<_, _>>()?;
-    ensure!(times.windows(2).all(|pair| pair[1].duration_since(pair[0]).as_secs() >= 4), "too often: {times:?}");
-    let mut named: Vec<_> = evictions.iter().filter_map(uid_in).collect();
-    named.dedup();
-    let order: Vec<_> = seen.all().into_iter().map(|(uid, _)| uid).collect();
-    // Once a successor was evicted, no earlier pod is evicted again.
-    ensure!(
-        order.starts_with(&named.iter().map(|uid| (*uid).to_string()).collect::<Vec<_>>()),
-        "{named:?} of {order:?}"
-    );
+    let (pods, evictions) = (seen.all(), drain.evictions("seat-0")?);
+    let evicted: Vec<_> = evictions.iter().filter(|entry| accepted(entry)).filter_map(uid_in).collect();
+    ensure!(evicted == [pods[0].0.as_str()], "only the first pod is evicted: {evictions:?}");
+    ensure!(pods.len() == 2 && !pods[1].1, "the successor stays: {pods:?}");
     Ok(())
 }

@@ -218,9 +218,12 @@ fn remedy(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>], expected: i64
         return format!("maxUnavailable is {most}: set it to 1, or remove the budget during the maintenance");
     }
     let least = budget.min_available.as_deref().unwrap_or("?");
+    if entries.iter().any(|entry| !entry.scalable && !entry.pod.is_terminating()) {
+        // More replicas could not run on another node.
+        return format!("minAvailable is {least}: set maxUnavailable: {} instead (causes downtime)", entries.len());
+    }
     if expected == 1 {
-        let movable = entries.iter().filter(|entry| !entry.pinned && !entry.pod.is_terminating());
-        let restart = movable.map(|entry| entry.pod).find_map(restart_command);
+        let restart = entries.iter().filter(|entry| entry.scalable).map(|entry| entry.pod).find_map(restart_command);
         let restart =
             restart.map_or_else(String::new, |command| format!(", or move the pod after the cordon: {command}"));
         return format!("scale the workload to 2, or set maxUnavailable: 1 (causes brief downtime){restart}");

@@ -631,7 +631,6 @@ fn history_keeps_one_response_per_pod_up_to_the_limit() {
         namespace: "shop".to_owned(),
         name: uid.to_owned(),
         uid: uid.to_owned(),
-        origin: None,
         grace_seconds: None,
         queue: EvictionQueue::Pod(uid.to_owned()),
         basis: String::new(),

@@ -1,20 +1,17 @@
 //! Finds pods that are stuck terminating, which a drain would wait for until its deadline.
 
 use crate::api::{Action, Evidence, Reason, Status};
-use crate::drain::{Disposition, DrainView, StayReason};
+use crate::drain::{Disposition, DrainView, STUCK_FOR_GOOD_SECONDS, StayReason};
 use crate::facts::DaemonSet;
 use crate::gates::{Draft, GateInput};
 use crate::kured::{Flag, installations};
 use crate::text::duration;
 
-/// A pod counts as stuck this many seconds after the end of its grace period.
-const STUCK_SECONDS: i64 = 600;
-
 pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     for entry in &view.entries {
         let Some(due) = entry.pod.metadata.deletion_timestamp else { continue };
         let overdue = input.now.duration_since(due).as_secs();
-        if overdue < STUCK_SECONDS {
+        if overdue < STUCK_FOR_GOOD_SECONDS {
             continue;
         }
         let (status, effect) = match entry.disposition {

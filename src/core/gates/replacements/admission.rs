@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pods;
-use crate::api::{Evidence, Reason, SourceId, names};
-use crate::drain::PodEntry;
+use crate::api::{Action, Evidence, Reason, SourceId, names};
+use crate::drain::{PodEntry, is_only_node};
 use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
@@ -119,12 +119,17 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
     let input = matcher.input;
     let target = input.target;
     // With one node, every pod waits for the uncordon.
-    let is_alone = input.facts.nodes.known().is_some_and(|nodes| nodes.len() == 1);
+    let is_alone = is_only_node(input.facts);
     let can_move = |pod: &Pod| {
         is_alone || pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != target)
     };
     let mut lost: Vec<(&Backend<'a>, Vec<&Pod>)> =
         backends.iter().filter_map(|backend| Some((backend, evicted_together(backend, target, evicted)?))).collect();
+    if is_alone {
+        for (backend, _) in &lost {
+            report_needed_while_cordoned(matcher, backend);
+        }
+    }
     for _ in 0..lost.len() {
         let down: Vec<&'a FailClosedWebhook> =
             lost.iter().flat_map(|(backend, _)| backend.webhooks.iter().copied()).collect();
@@ -148,6 +153,34 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
             pod.metadata.full_name()
         );
         let evidence = Evidence::new(&backend.object, format!("ready endpoints outside {target}"), "0", ">= 1");
+        matcher.draft.block(Reason::WebhookOnlyOnTarget, message, evidence);
+    }
+}
+
+/// On the only node, blocks for an evicted backend that the run itself needs before the uncordon.
+fn report_needed_while_cordoned<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>) {
+    let input = matcher.input;
+    let own = input.facts.target_pods.good().find(|pod| pod.is_own(&input.settings.namespace));
+    let uses_pod = input.run.is_some_and(|run| run.action == Some(Action::Pod));
+    let found = backend.webhooks.iter().find_map(|&webhook| {
+        let admits_any = webhook.on_create && webhook.object_selector.matches(&Labels::default());
+        let effect = if intercepts_cordon(input, webhook) {
+            "the node could not be uncordoned"
+        } else if own.is_some_and(|pod| matcher.admits(webhook, pod)) {
+            "maint's pod could not be replaced; exclude maint's namespaces from the webhook"
+        } else if uses_pod && admits_any && matcher.covers(webhook, &input.settings.action.pod.namespace) {
+            "the action pod could not be created; exclude maint's namespaces from the webhook"
+        } else {
+            return None;
+        };
+        Some((&webhook.name, effect))
+    });
+    if let Some((name, effect)) = found {
+        let message = format!(
+            "webhook {name} fails closed, and the drain evicts all backends of its {}: {effect}",
+            backend.object
+        );
+        let evidence = Evidence::new(&backend.object, format!("ready endpoints outside {}", input.target), "0", ">= 1");
         matcher.draft.block(Reason::WebhookOnlyOnTarget, message, evidence);
     }
 }

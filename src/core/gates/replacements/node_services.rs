@@ -19,7 +19,7 @@ const FOR_ALL_PODS: [&str; 5] = ["kube-proxy", "node-local-dns", "nodelocaldns",
 const GENERIC_WORDS: [&str; 10] = ["csi", "driver", "storage", "k8s", "kube", "io", "com", "org", "net", "dev"];
 
 /// The name of Longhorn's CSI driver.
-pub(super) const LONGHORN_DRIVER: &str = "driver.longhorn.io";
+pub(super) const LONGHORN_DRIVER: &str = crate::facts::PersistentVolume::LONGHORN_DRIVER;
 
 fn serves_all_pods(set: &DaemonSet) -> bool {
     set.selector.values().chain([&set.metadata.name]).any(|name| FOR_ALL_PODS.contains(&name.as_str()))

@@ -1,9 +1,9 @@
 //! Classifies the target's pods as a drain would. Shared by the gates that check those pods.
 
 use super::listing::{read_built_in, report_missing_field};
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Moment, Reason, SourceId};
 use crate::config::Settings;
-use crate::drain::{DrainInput, DrainView};
+use crate::drain::{DrainInput, DrainView, cordon_cutoff};
 use crate::facts::Pod;
 use crate::gates::{Draft, GateInput};
 
@@ -17,10 +17,13 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
             report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "a node name");
         }
     }
+    // Without a run, as in `maint check --moment handover`, the drain is taken to have begun with the cordon.
+    let by_cordon = || cordon_cutoff(input.facts, input.target).filter(|_| input.moment == Moment::Handover);
     let question = DrainInput {
         node: input.target,
         settings: input.settings,
         action: input.run.and_then(|run| run.action),
+        cutoff: input.run.and_then(|run| run.drain_cutoff).or_else(by_cordon),
         now: input.now,
     };
     match DrainView::of(input.facts, &question, |pod| is_action_pod(input.settings, pod)) {

@@ -10,7 +10,7 @@ use super::super::{Draft, GateInput};
 use super::capacity;
 use crate::api::{Evidence, GateId, Reason, SourceId, Status, names};
 use crate::config::Then;
-use crate::drain::DrainView;
+use crate::drain::{DrainView, ReturnCause};
 use crate::facts::{Listed, Node, Pod};
 
 /// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
@@ -23,7 +23,12 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
     let can_move = |pod: &&Pod| {
         pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != input.target)
     };
-    let mut moving: Vec<&Pod> = view.to_evict().map(|entry| entry.pod).filter(can_move).collect();
+    let mut moving: Vec<&Pod> = view
+        .to_evict()
+        .filter(|entry| entry.returns != Some(ReturnCause::NodeName))
+        .map(|entry| entry.pod)
+        .filter(can_move)
+        .collect();
     local_volumes(draft, input, &mut moving);
     capacity::check(draft, input, moving).is_some()
 }

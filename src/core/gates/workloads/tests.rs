@@ -323,3 +323,78 @@ fn stateful_set_that_is_short_of_members() {
         ("the failing member is on the target", failing_on_target, start, Pass, Reason::Passed, ""),
     ]);
 }
+
+#[test]
+fn pods_that_return_to_the_node() {
+    use crate::gates::support::drain::testing::budget;
+    use crate::gates::testing::{ago, now};
+    use {Reason::PodReturnsToNode as Returns, Status::Block, Status::Warn};
+    fn tolerant(world: &mut World) {
+        world.named(SourceId::TargetPods, "web-a")["spec"]["tolerations"] = json!([{"operator": "Exists"}]);
+    }
+    fn bound(world: &mut World) {
+        world
+            .of(SourceId::ReplicaSets)
+            .push(json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
+            "spec": {"template": {"spec": {"nodeName": "worker2"}}}, "status": {}}));
+    }
+    fn with_volume(world: &mut World) {
+        bound(world);
+        world.named(SourceId::TargetPods, "web-a")["spec"]["volumes"] =
+            json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+        world
+            .of(SourceId::PersistentVolumes)
+            .push(json!({"metadata": {"name": "pv"}, "spec": {"accessModes": ["ReadWriteOnce"],
+            "claimRef": {"namespace": "shop", "name": "data"}, "csi": {"driver": "driver.longhorn.io"}}}));
+        let mut manager = pod("manager");
+        manager["metadata"]["labels"] = json!({"longhorn.io/component": "instance-manager"});
+        manager["metadata"]["ownerReferences"] =
+            json!([{"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager", "name": "m", "controller": true}]);
+        world.of(SourceId::TargetPods).push(manager);
+    }
+    fn two(world: &mut World, desired: i64) {
+        tolerant(world);
+        let mut second = pod("web-b");
+        second["spec"]["tolerations"] = json!([{"operator": "Exists"}]);
+        world.of(SourceId::TargetPods).push(second);
+        world.of(SourceId::PodDisruptionBudgets).push(budget("web", desired, 3, 3));
+    }
+    fn returned(world: &mut World, healthy: i64) {
+        world.named(SourceId::TargetPods, "web-a")["metadata"]["creationTimestamp"] = json!(ago(10));
+        world.of(SourceId::PodDisruptionBudgets).push(budget("web", 2, healthy, 3));
+    }
+    fn cordoned(world: &mut World, seconds: i64) {
+        returned(world, 3);
+        world.named(SourceId::Nodes, "worker2")["spec"]["taints"] =
+            json!([{"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule", "timeAdded": ago(seconds)}]);
+    }
+    fn drained(case: &mut Case) {
+        case.moment = Moment::Handover;
+        case.run = Some(RunContext { drain_cutoff: Some(crate::api::after(now(), -60)), ..RunContext::default() });
+    }
+    check(&[
+        ("a toleration", tolerant, start, Warn, Returns, "shop/web-a tolerates the cordon"),
+        ("nodeName", bound, start, Warn, Returns, "its template sets nodeName"),
+        ("a Longhorn volume", with_volume, start, Block, Returns, "could not be evicted; replace nodeName"),
+        ("two within their budget", |w| two(w, 1), start, Warn, Returns, "evicted once"),
+        (
+            "two beyond it",
+            |w| two(w, 2),
+            start,
+            Block,
+            Returns,
+            "allows 1 disruption, and the reboot would stop 2 pods",
+        ),
+        ("it has returned", |w| returned(w, 3), drained, Warn, Returns, "is not evicted"),
+        (
+            "its budget needs it",
+            |w| returned(w, 2),
+            drained,
+            Block,
+            Reason::PodsRemaining,
+            "blocked by budget shop/web",
+        ),
+        ("newer than the cordon", |w| cordoned(w, 60), handover, Warn, Returns, "is not evicted"),
+        ("older than the cordon", |w| cordoned(w, 5), handover, Block, Reason::PodsRemaining, "still on worker2"),
+    ]);
+}

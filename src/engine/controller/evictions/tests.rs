@@ -127,7 +127,6 @@ fn eviction(name: &str, lane: &str) -> Eviction {
         uid: name.to_owned(),
         grace_seconds: None,
         queue: lane,
-        origin: None,
         basis: String::new(),
     }
 }

@@ -134,7 +134,6 @@ fn skips_a_pod_that_differs_from_the_plan() {
         uid: "u".to_owned(),
         grace_seconds: None,
         queue: maint_core::drain::EvictionQueue::Pod("u".to_owned()),
-        origin: None,
         basis: String::new(),
     };
     let pod = |uid: &str, node: &str| json!({"metadata": {"name": "a", "uid": uid}, "spec": {"nodeName": node}});
@@ -170,7 +169,6 @@ fn sends_the_configured_grace_period_with_the_uid() {
         uid: "u".to_owned(),
         grace_seconds,
         queue: maint_core::drain::EvictionQueue::Pod("u".to_owned()),
-        origin: None,
         basis: String::new(),
     };
     assert_eq!(body(&eviction(None))["deleteOptions"], json!({"preconditions": {"uid": "u"}}));

@@ -1,61 +1,134 @@
-//! Tests for pods that return to the node after their eviction.
+//! Tests for pods that return to the node after their eviction, and for drains that cannot finish.
 
+use super::super::super::testing::merge;
 use super::*;
+use crate::facts::{Observation, PersistentVolume, Pod, Source};
 
-const CAUSE: &str = "it tolerates the cordon; remove the toleration, scale the workload down, or add a skip rule";
-
-fn returned(name: &str, detail: &str) -> String {
-    format!("[] {name} is on the node again after its eviction: {detail} {CAUSE}")
+/// The pod as its controller creates it this many seconds from now. The cutoff is one second ago.
+fn created(mut pod: Value, seconds: i64) -> Value {
+    merge(&mut pod, json!({"metadata": {"creationTimestamp": later(seconds).to_string()}}));
+    pod
 }
 
-/// A StatefulSet that tolerates the cordon keeps recreating its pod on the node. Each one is evicted by its own UID.
-#[test]
-fn pod_that_came_back_twice_is_not_evicted_again() {
-    let with = |uid: &str| {
-        let over = json!({"metadata": {"uid": uid}, "spec": {"tolerations": [{"operator": "Exists"}]}});
-        cluster(vec![pod_document("a", over)], vec![])
-    };
-    let mut history = EvictionHistory::default();
-    history.record(result_for(&decide(&with("u0"), &history, 0), "a", EvictionResponse::Accepted, 0));
-    let early = decide(&with("u1"), &history, 4);
-    assert_eq!((describe(&early), early.wake_at), (returned("a", "evicted once, and"), Some(later(5))));
-    let second = decide(&with("u1"), &history, 5);
-    assert_eq!(second.send[0].uid, "u1");
-    history.record(result_for(&second, "a", EvictionResponse::Accepted, 5));
-    let expected = returned("a", "it came back twice and is not evicted again;");
-    assert_eq!(describe(&decide(&with("u2"), &history, 900)), expected);
-    let elsewhere = pod_document("a", json!({"metadata": {"namespace": "other"}}));
-    assert_eq!(describe(&decide(&cluster(vec![elsewhere], vec![]), &history, 6)), "[a] ", "another of that name");
+fn elsewhere(name: &str, ready: &str) -> Value {
+    pod_document(
+        name,
+        json!({"spec": {"nodeName": "n2"}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}),
+    )
 }
 
-/// A Deployment's replacements have new names. The original pods do not count as having come back.
+fn step(cluster: &Cluster) -> DrainStep {
+    decide(cluster, &EvictionHistory::default(), 0)
+}
+
 #[test]
-fn replacements_with_new_names_count_as_returns() {
-    let one = |name: &str, made: i64| {
-        pod_document(
-            name,
-            json!({"metadata": {"creationTimestamp": later(made).to_string()}, "spec": {"tolerations": [{"operator": "Exists"}]}}),
-        )
+fn only_pods_from_before_the_cutoff_are_evicted() {
+    let bare = pod_document("bare", json!({"metadata": {"ownerReferences": []}}));
+    let job = labelled("job", json!({"cluster.x-k8s.io/drain": "wait-completed"}));
+    let rows = [
+        ("at the cutoff", created(web("a"), -1), "[a] "),
+        ("after it", created(web("a"), 0), "[] "),
+        ("with the name of its predecessor", created(stateful_pod("db", 0), 0), "[] "),
+        (
+            "without a controller",
+            created(bare, 0),
+            "[] bare is not evicted: it has no controller and would not be recreated",
+        ),
+        ("left to complete", created(job, 0), "[] job is left to run to completion"),
+    ];
+    for (row, pod, expected) in rows {
+        assert_eq!(describe(&step(&cluster(vec![pod], vec![]))), expected, "{row}");
+    }
+}
+
+#[test]
+fn budget_must_allow_the_loss_of_returned_pods() {
+    let back = |name: &str| created(web(name), 0);
+    let again = "is on the node again after its eviction: it";
+    let waits = format!("[] a {again} is blocked by budget shop/web: it needs 2 healthy pods and has 2");
+    let never = format!(
+        "{again} cannot go down with the node: budget shop/web allows 1 disruption, and the reboot would stop 2 pods"
+    );
+    let rows = [
+        ("allowed", vec![back("a")], status(1, 3, 2, 3), "[] ".to_owned(), 0),
+        ("another replica is starting", vec![back("a")], status(0, 2, 2, 3), waits, 0),
+        ("too many", vec![back("a"), back("b")], status(1, 3, 2, 3), format!("[] a {never}; b {never}"), 2),
+    ];
+    for (row, pods, status, expected, dead_ends) in rows {
+        let found = step(&cluster(pods, vec![budget_document("web", status)]));
+        assert_eq!((describe(&found), found.dead_ends.len()), (expected, dead_ends), "{row}");
+    }
+}
+
+#[test]
+fn returned_replica_serves_until_another_is_ready() {
+    let back = |name: &str| created(web(name), 0);
+    let starting =
+        "[] a is the last Ready replica of web: pod c is not Ready (Running, but its readiness checks do not pass)";
+    let rows = [
+        ("it lets the other pod leave", vec![back("a"), web("b")], vec![], "[b] "),
+        ("the other's replacement is starting", vec![back("a")], vec![elsewhere("c", "False")], starting),
+        ("that one is Ready", vec![back("a")], vec![elsewhere("c", "True")], "[] "),
+        ("both have returned", vec![back("a"), back("b")], vec![], "[] "),
+    ];
+    for (row, pods, others, expected) in rows {
+        let value = pods.iter().chain(&others).map(Pod::item).collect();
+        let mut facts = Cluster { pods, replica_sets: vec![workload("web", 2, 2)], ..Cluster::default() }.facts(now());
+        facts.replica_pods = Observation::Known { value, at: now() };
+        let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
+        assert_eq!(describe(&found), expected, "{row}");
+    }
+}
+
+#[test]
+fn returned_member_waits_for_the_rest_of_its_stateful_set() {
+    let member = |ordinal| created(stateful_pod("db", ordinal), 0);
+    let of = |pods, ready| step(&Cluster { pods, stateful_sets: vec![workload("db", 3, ready)], ..Cluster::default() });
+    assert_eq!(describe(&of(vec![member(0), stateful_pod("db", 1)], 3)), "[db-1] ");
+    assert_eq!(
+        describe(&of(vec![member(0)], 2)),
+        "[] db-0 waits for StatefulSet db: 1 of 2 pods on other nodes are Ready"
+    );
+    assert_eq!(describe(&of(vec![member(0)], 3)), "[] ");
+    assert!(
+        of(vec![member(0), member(1)], 3).dead_ends[0].why.ends_with("would stop 2 pods of StatefulSet db together")
+    );
+}
+
+#[test]
+fn returned_pod_with_a_longhorn_volume_is_a_dead_end() {
+    let user = pod_document("a", json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}}));
+    let manager = labelled("manager", json!({"longhorn.io/component": "instance-manager"}));
+    for (mode, dead_ends) in [("ReadWriteOnce", 1), ("ReadWriteMany", 0)] {
+        let volume = json!({"metadata": {"name": "pv"}, "spec": {"accessModes": [mode],
+            "claimRef": {"namespace": "shop", "name": "data"}, "csi": {"driver": "driver.longhorn.io"}}});
+        let mut facts = cluster(vec![created(user.clone(), 0), manager.clone()], vec![]).facts(now());
+        facts.persistent_volumes = Observation::Known { value: vec![PersistentVolume::item(&volume)], at: now() };
+        let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
+        assert_eq!(found.dead_ends.len(), dead_ends, "{mode}: {found:?}");
+    }
+}
+
+#[test]
+fn recognizes_waits_that_only_a_user_can_end() {
+    let bare = |policy: &str| {
+        pod_document("a", json!({"metadata": {"ownerReferences": []}, "spec": {"restartPolicy": policy}}))
     };
-    let mut history = EvictionHistory::default();
-    let first = decide(&cluster(vec![one("web-a", -60), one("web-b", -30)], vec![]), &history, 0);
-    assert_eq!(describe(&first), "[web-a web-b] ");
-    history.record(result_for(&first, "web-a", EvictionResponse::Accepted, 0));
-    let second = decide(&cluster(vec![one("web-b", -30)], vec![]), &history, 1);
-    assert_eq!(describe(&second), "[web-b] ", "it existed before the first eviction");
-    history.record(result_for(&second, "web-b", EvictionResponse::Accepted, 1));
-    let once = cluster(vec![one("web-c", 2)], vec![]);
-    assert_eq!(describe(&decide(&once, &history, 10)), returned("web-c", "evicted 2 times, and"));
-    history.record(result_for(&decide(&once, &history, 11), "web-c", EvictionResponse::Accepted, 11));
-    let twice = cluster(vec![one("web-d", 12)], vec![]);
-    let expected = returned("web-d", "it came back twice and is not evicted again;");
-    assert_eq!(describe(&decide(&twice, &history, 900)), expected);
-    // A skip rule leaves the pod in place.
-    let rule = settings("[[drain.rules]]\nname = \"stays\"\npods = \"app=web\"\nthen = \"skip\"\n");
-    let left = decide_with(&twice, &rule, &history, 12);
-    assert_eq!((describe(&left).as_str(), left.waiting.len()), ("[] ", 0));
-    // A pod of another controller is not a replacement.
-    let mut other = one("api-a", 12);
-    other["metadata"]["ownerReferences"][0]["uid"] = json!("uid-api");
-    assert_eq!(describe(&decide(&cluster(vec![other], vec![]), &history, 12)), "[api-a] ");
+    let closed = || budget_document("web", status(0, 3, 3, 3));
+    let mut owned = closed();
+    owned["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "example.com/v1", "kind": "Search", "name": "s", "uid": "u"}]);
+    let rows = [
+        ("a service without a controller", bare("Always"), vec![], true),
+        ("a pod that can finish", bare("Never"), vec![], false),
+        ("a budget that allows nothing", web("a"), vec![closed()], true),
+        ("the same, maintained by an operator", web("a"), vec![owned], false),
+        ("a budget that lacks a pod", web("a"), vec![budget_document("web", status(0, 2, 2, 3))], false),
+        ("two budgets", web("a"), vec![budget_document("web", json!({})), budget_document("x", json!({}))], true),
+        ("overdue", terminating("a", -599), vec![], false),
+        ("overdue for ten minutes", terminating("a", -600), vec![], true),
+    ];
+    for (row, pod, budgets, expected) in rows {
+        assert_eq!(!step(&cluster(vec![pod], budgets)).dead_ends.is_empty(), expected, "{row}");
+    }
 }

@@ -1,0 +1,168 @@
+//! Pods that return to the cordoned node after their eviction.
+//!
+//! Like `kubectl drain`, a drain evicts the pods that exist when it begins, and not their replacements. The reboot stops
+//! a replacement that is on the node, so the run continues only while its eviction would be allowed.
+
+use jiff::Timestamp;
+
+use super::budgets::{EvictionCheck, check_eviction};
+use super::eviction::EvictionQueue;
+use super::operator::Operator;
+use super::pinning::volumes_of;
+use super::view::{DrainView, PodEntry};
+use super::waves::WaveKind;
+use crate::api::after;
+use crate::facts::{Facts, Node, PersistentVolume, Pod};
+use crate::text::count;
+
+/// Why the replacement of a pod can start on the cordoned node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReturnCause {
+    /// Its template sets `nodeName`, which bypasses the scheduler.
+    NodeName,
+    /// It tolerates the cordon, and no other node admits it.
+    PinnedToleration,
+    /// It tolerates the cordon, and the scheduler may prefer the emptied node.
+    Toleration,
+}
+
+impl ReturnCause {
+    pub(super) fn of(pod: &Pod, is_bound: bool, is_pinned: bool) -> Option<Self> {
+        // Longhorn creates no instance manager on a cordoned node.
+        let is_recreated = pod.controller.is_some() && !pod.is_controlled_by("InstanceManager");
+        if is_bound {
+            Some(Self::NodeName)
+        } else if !is_recreated || !pod.placement.tolerates_cordon {
+            None
+        } else if is_pinned {
+            Some(Self::PinnedToleration)
+        } else {
+            Some(Self::Toleration)
+        }
+    }
+
+    /// How to keep the replacement off the cordoned node.
+    pub const fn remedy(self) -> &'static str {
+        match self {
+            Self::NodeName => "replace nodeName in its template with a nodeSelector for kubernetes.io/hostname",
+            Self::PinnedToleration | Self::Toleration => {
+                "change its tolerations so that none matches node.kubernetes.io/unschedulable"
+            }
+        }
+    }
+}
+
+impl std::fmt::Display for ReturnCause {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::NodeName => "returns to this node after its eviction, because its template sets nodeName",
+            Self::PinnedToleration => "returns to this node after its eviction, because it tolerates the cordon",
+            Self::Toleration => "tolerates the cordon and can be scheduled on this node again",
+        })
+    }
+}
+
+/// The last second before the node's cordon, according to its taint.
+pub fn cordon_cutoff(facts: &Facts, node: &str) -> Option<Timestamp> {
+    let taint = facts.nodes.named(node)?.taints.iter().find(|taint| taint.key == Node::UNSCHEDULABLE_TAINT)?;
+    Some(after(taint.added?, -1))
+}
+
+/// The cutoff of a drain that begins now: no pod on the node was created after it, and every later pod was created after
+/// the cordon. It does not depend on maint's clock.
+pub fn cutoff(view: &DrainView<'_>) -> Option<Timestamp> {
+    let newest = view.entries.iter().filter_map(|entry| entry.pod.metadata.created).max();
+    newest.max(cordon_cutoff(view.facts, view.node))
+}
+
+/// Whether a controller created the pod after the cutoff. A pod without a controller would be lost, so it never counts.
+pub(super) fn has_returned(pod: &Pod, cutoff: Option<Timestamp>) -> bool {
+    pod.controller.is_some() && pod.metadata.created.zip(cutoff).is_some_and(|(created, cutoff)| created > cutoff)
+}
+
+/// Why a budget does not let the node go down with a pod that is left running.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BudgetConflict {
+    /// An explanation that follows the pod's name.
+    pub why: String,
+    /// The conflict remains even when all pods of the budget are healthy.
+    pub is_lasting: bool,
+}
+
+/// Checks that the pod's budget allows the eviction of all its pods that are left running. They go down together.
+pub fn budget_conflict(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<BudgetConflict> {
+    let together = || peers(view, entry).filter(|other| other.is_left_running());
+    let refusal = match check_eviction(entry) {
+        EvictionCheck::Unrestricted | EvictionCheck::Unhealthy => return None,
+        EvictionCheck::UsesBudget => None,
+        EvictionCheck::Refused(why) => Some(why),
+    };
+    if let Some(why) = exceeds_budget(entry, together().count()) {
+        return Some(BudgetConflict { why: format!("cannot go down with the node: {why}"), is_lasting: true });
+    }
+    let why = if let Some(refusal) = refusal {
+        format!("{}: {}", refusal.summary(), refusal.detail())
+    } else {
+        let budget = entry.budgets.first()?;
+        let needed = together().filter(|other| check_eviction(other) == EvictionCheck::UsesBudget).count();
+        if i64::try_from(needed).is_ok_and(|needed| needed <= budget.disruptions_allowed) {
+            return None;
+        }
+        format!("is blocked by budget {}: it does not allow {needed} disruptions now", budget.metadata.full_name())
+    };
+    Some(BudgetConflict { why, is_lasting: false })
+}
+
+/// The node's pods that share the pod's budget or StatefulSet, including itself.
+fn peers<'v, 'a>(view: &'v DrainView<'a>, entry: &'v PodEntry<'_>) -> impl Iterator<Item = &'v PodEntry<'a>> {
+    let queue = &entry.queue;
+    view.entries.iter().filter(move |other| other.queue == *queue && !other.pod.is_terminating())
+}
+
+/// Describes the pod's budget if it never allows so many of its pods to be down.
+fn exceeds_budget(entry: &PodEntry<'_>, down: usize) -> Option<String> {
+    let budget = entry.budgets.first().filter(|budget| budget.is_observed())?;
+    let limit = (budget.expected_pods - budget.desired_healthy).max(0);
+    i64::try_from(down).is_ok_and(|down| down > limit).then(|| {
+        let (name, limit, down) = (budget.metadata.full_name(), count(limit, "disruption"), count(down, "pod"));
+        format!("budget {name} allows {limit}, and the reboot would stop {down}")
+    })
+}
+
+/// Describes the pod's StatefulSet if it has no budget and several of its pods would be down together.
+fn exceeds_stateful_set(view: &DrainView<'_>, entry: &PodEntry<'_>, down: usize) -> Option<String> {
+    let one_at_a_time =
+        matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force && !view.is_only_node();
+    let owner = entry.pod.controller.as_ref().filter(|_| one_at_a_time && down > 1)?;
+    Some(format!("the reboot would stop {down} pods of StatefulSet {} together", owner.name))
+}
+
+/// Describes the pod's Longhorn volume if it keeps the instance manager on the node. Longhorn removes that pod's budget
+/// only when it runs no engine. The engine of a shared volume runs with its share manager instead.
+fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
+    let is_manager = |other: &PodEntry<'_>| {
+        other.operator == Some(Operator::Longhorn) && other.wave().is_some_and(|wave| wave.kind == WaveKind::Storage)
+    };
+    let volume = volumes_of(entry.pod, view.facts)
+        .find(|volume| volume.exclusive && volume.csi_driver.as_deref() == Some(PersistentVolume::LONGHORN_DRIVER))?;
+    view.to_evict().any(is_manager).then(|| {
+        format!("its Longhorn volume {} would stay attached, so the instance manager could not be evicted", volume.name)
+    })
+}
+
+/// Before a drain: why the run could not finish if the pod returns, and all others that can. The scheduler's choice is
+/// not known in advance, but it favors an emptied node.
+pub(super) fn predicted_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
+    entry.returns?;
+    let down = peers(view, entry).filter(|other| other.returns.is_some() || other.pinned).count();
+    // Pinned pods are down in any case, and a single pod needs only its own eviction. Both have their own checks.
+    let is_crowded = !entry.pinned && down > 1;
+    let crowding = || exceeds_budget(entry, down).or_else(|| exceeds_stateful_set(view, entry, down));
+    holds_instance_manager(view, entry).or_else(|| is_crowded.then(crowding).flatten())
+}
+
+/// During a drain: why the run cannot finish with this pod that has returned, other than because of its budget.
+pub(super) fn lasting_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
+    let down = peers(view, entry).filter(|other| other.has_returned()).count();
+    holds_instance_manager(view, entry).or_else(|| exceeds_stateful_set(view, entry, down))
+}

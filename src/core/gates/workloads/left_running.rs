@@ -1,0 +1,49 @@
+//! Checks the pods that still run on the node when it goes down, although `kubectl drain` would evict them.
+
+use super::super::support::listing::read_built_in;
+use super::super::{Draft, GateInput};
+use crate::api::{Evidence, Reason, SourceId};
+use crate::drain::{Disposition, DrainPlan, DrainView, ReturnCause, StayReason, budget_conflict};
+
+pub(super) fn check_start<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>, plan: &DrainPlan) {
+    if view.to_evict().any(|entry| entry.returns.is_some() && !entry.pod.placement.claims.is_empty()) {
+        read_built_in(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
+    }
+    for entry in &view.entries {
+        let metadata = &entry.pod.metadata;
+        let name = metadata.full_name();
+        if entry.disposition == Disposition::Stays(StayReason::Own) && !entry.pod.placement.tolerates_cordon {
+            let message = format!(
+                "maint's pod {name} stays, because no other node admits it; if the reboot ends it, its replacement \
+                 cannot start on the cordoned node"
+            );
+            let evidence = Evidence::new(format!("Pod {name}"), "tolerates the cordon", "no", "yes");
+            draft.warn(Reason::OwnPodCannotRestart, message, evidence);
+        }
+        let Some(cause) = entry.returns else { continue };
+        let evidence = if cause == ReturnCause::NodeName {
+            Evidence::new(format!("Pod {name}"), "nodeName in its template", input.target, "none")
+        } else {
+            Evidence::new(format!("Pod {name}"), "tolerates the cordon", "yes", "no")
+        };
+        let harmful = plan.never.iter().find(|pod| {
+            pod.reason == Reason::PodReturnsToNode && pod.namespace == metadata.namespace && pod.name == metadata.name
+        });
+        match harmful {
+            Some(pod) => draft.block(pod.reason, format!("pod {name} {}; {}", pod.why, pod.remedy), evidence),
+            None => draft.warn(Reason::PodReturnsToNode, format!("pod {name} {cause}; it is evicted once"), evidence),
+        }
+    }
+}
+
+pub(super) fn check_handover(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    for entry in view.returned() {
+        let name = entry.pod.metadata.full_name();
+        let evidence = Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or deleted");
+        let message = format!("pod {name} started on {} after the drain began", input.target);
+        match budget_conflict(view, entry) {
+            Some(conflict) => draft.block(Reason::PodsRemaining, format!("{message}, and {}", conflict.why), evidence),
+            None => draft.warn(Reason::PodReturnsToNode, format!("{message}, and is not evicted"), evidence),
+        }
+    }
+}
