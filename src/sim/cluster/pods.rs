@@ -14,12 +14,26 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, Store, object};
 
-fn schedulable(node: &Value) -> bool {
-    let tainted = node.at("/spec/taints").and_then(Value::as_array).is_some_and(|taints| {
-        taints.iter().any(|taint| matches!(object::text(taint, "/effect"), "NoSchedule" | "NoExecute"))
+const CORDON: &str = "node.kubernetes.io/unschedulable";
+
+/// Whether the pod tolerates a taint without a value.
+fn tolerates(pod: &Value, key: &str, effect: &str) -> bool {
+    pod.at("/spec/tolerations").and_then(Value::as_array).into_iter().flatten().any(|toleration| {
+        let field = |pointer: &str| object::text(toleration, pointer);
+        (field("/key") == key || (field("/key").is_empty() && field("/operator") == "Exists"))
+            && ["", effect].contains(&field("/effect"))
+    })
+}
+
+/// Whether the node is Ready, and the pod tolerates its cordon and its taints.
+fn schedulable(pod: &Value, node: &Value) -> bool {
+    let mut taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
+    let tainted = taints.any(|taint| {
+        let effect = object::text(taint, "/effect");
+        matches!(effect, "NoSchedule" | "NoExecute") && !tolerates(pod, object::text(taint, "/key"), effect)
     });
     let cordoned = node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true);
-    object::is_true(node, "Ready") && !cordoned && !tainted
+    object::is_true(node, "Ready") && !tainted && (!cordoned || tolerates(pod, CORDON, "NoSchedule"))
 }
 
 fn selects(pod: &Value, node: &Value) -> bool {
@@ -67,7 +81,7 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
             }
         }
     }
-    let nodes: Vec<&Value> = store.all("", "nodes").map(AsRef::as_ref).filter(|node| schedulable(node)).collect();
+    let nodes: Vec<&Value> = store.all("", "nodes").map(AsRef::as_ref).collect();
     let mut writes = Vec::new();
     for pod in waiting {
         let owner = owner(pod);
@@ -77,7 +91,9 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
             (same, total.get(&name).copied().unwrap_or(0), name)
         };
         let (key, mut new) = (ObjectKey::pod(object::namespace(pod), object::name(pod)), Value::clone(pod));
-        let fits = |node: &&&Value| selects(pod, node) && satisfies_anti_affinity(pod, object::name(node), &placed);
+        let fits = |node: &&&Value| {
+            schedulable(pod, node) && selects(pod, node) && satisfies_anti_affinity(pod, object::name(node), &placed)
+        };
         let Some(node) = nodes.iter().filter(fits).min_by_key(weight) else {
             object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", "no node is available", now);
             writes.push(Write::Put(key, new));

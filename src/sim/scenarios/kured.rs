@@ -62,6 +62,14 @@ fn setup<'a>(
     setup
 }
 
+/// kured's flags, its DaemonSet and maint's settings, for a test that builds its own cluster.
+#[cfg(test)]
+pub(super) fn installation() -> (Flags, Value, maint_core::config::Settings) {
+    let flags = defaults::flags();
+    let daemon_set = defaults::daemon_set(&flags);
+    (flags, daemon_set, defaults::settings())
+}
+
 /// A running simulation with kured.
 pub struct KuredSimulation {
     /// The simulation.

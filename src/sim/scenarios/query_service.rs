@@ -165,6 +165,15 @@ impl QueryService {
         self.state().processes.remove(name);
     }
 
+    /// Whether the Service's name fails to resolve, because every DNS pod is terminating or waits for a node.
+    fn is_dns_evicted(&self) -> bool {
+        let inner = self.cluster.lock();
+        let mut pods =
+            inner.store.all("", "pods").filter(|pod| pod["metadata"]["labels"]["k8s-app"] == "kube-dns").peekable();
+        pods.peek().is_some()
+            && pods.all(|pod| object::is_deleting(pod) || object::text(pod, "/spec/nodeName").is_empty())
+    }
+
     /// The source address of kured's queries on a node. This is its pod IP, as with a CNI that does not masquerade.
     fn address(&self, node: &str) -> Option<IpAddr> {
         let inner = self.cluster.lock();
@@ -178,6 +187,10 @@ impl QueryService {
 
 impl QueryEndpoint for QueryService {
     async fn query(&self, node: &str) -> QueryResponse {
+        if self.is_dns_evicted() {
+            self.count("unresolved");
+            return QueryResponse::Refused;
+        }
         let fault = self.state().fault.clone();
         match fault {
             None => {}

@@ -13,7 +13,7 @@ use crate::clock::sleep;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A maint pod. Without a node, the scheduler picks one.
-pub(super) fn pod(name: &str, node: Option<&str>) -> Value {
+pub(super) fn pod(name: &str, node: Option<&str>, tolerates_cordon: bool) -> Value {
     let (label, value) = names::LABEL_OWN_PODS;
     let mut pod = json!({"apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": name, "namespace": "maint", "labels": {label: value}, "ownerReferences": [
@@ -22,6 +22,9 @@ pub(super) fn pod(name: &str, node: Option<&str>) -> Value {
         "status": {"phase": "Pending"}});
     if let Some(node) = node {
         pod["spec"]["nodeName"] = json!(node);
+    }
+    if tolerates_cordon {
+        pod["spec"]["tolerations"] = json!([{"key": "node.kubernetes.io/unschedulable", "operator": "Exists"}]);
     }
     pod
 }
@@ -50,10 +53,11 @@ pub(super) async fn wait_until_running(sim: &Simulation, name: &str) -> Option<S
         }
         if sim.object(&key(name)).is_none() {
             sim.with(|_, inner, now| {
-                let Some(kind) = inner.store.kinds().of_object(&pod(name, None)).cloned() else { return };
+                let pod = pod(name, None, sim.replicas_tolerate_cordon);
+                let Some(kind) = inner.store.kinds().of_object(&pod).cloned() else { return };
                 let context = Context::new(now, "kube-controller-manager");
                 // If the name was taken meanwhile, the next poll finds that pod.
-                let _taken = inner.store.create(&kind, "maint", pod(name, None), &context);
+                let _taken = inner.store.create(&kind, "maint", pod, &context);
             });
         }
         sleep(POLL_INTERVAL).await;

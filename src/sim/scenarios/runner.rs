@@ -51,6 +51,8 @@ pub struct Setup<'a> {
     pub world: Hook<'a, World>,
     /// The nodes that the replicas' pods start on. `None` runs the replicas outside the cluster.
     pub replica_nodes: Option<[&'static str; 2]>,
+    /// Whether the replicas' pods tolerate the cordon.
+    pub replicas_tolerate_cordon: bool,
     /// kured's flags and the nodes whose sentinel exists from the start. `None` runs without kured.
     pub kured: Option<(Flags, &'a [&'static str])>,
     /// Warm-up and limits.
@@ -70,6 +72,7 @@ impl<'a> Setup<'a> {
             prepare: Box::new(prepare),
             world: Box::new(move |inner, now| World::new(seed, timing, &inner.store, now)),
             replica_nodes: None,
+            replicas_tolerate_cordon: false,
             kured: None,
             timing: Timing {
                 warm_up: Duration::from_secs(20),
@@ -140,6 +143,8 @@ pub struct Simulation {
     pub(crate) health: Mutex<BTreeMap<&'static str, Arc<maint_engine::serve::Health>>>,
     /// Whether the replicas run in pods of the cluster.
     pub in_cluster: bool,
+    /// Whether those pods tolerate the cordon.
+    pub(super) replicas_tolerate_cordon: bool,
     /// The plan.
     pub plan: Plan,
     /// The listeners for kured's queries. `None` without kured.
@@ -164,7 +169,7 @@ impl Simulation {
                 fault.prepare(&mut inner, now);
             }
             for (name, node) in REPLICAS.iter().zip(setup.replica_nodes.into_iter().flatten()) {
-                inner.store.seed(replica_pods::pod(name, Some(node)), now);
+                inner.store.seed(replica_pods::pod(name, Some(node), setup.replicas_tolerate_cordon), now);
             }
             Arc::new(Mutex::new((setup.world)(&mut inner, now)))
         };
@@ -189,6 +194,7 @@ impl Simulation {
             mail: FakeReceiver::default(),
             health: Mutex::default(),
             in_cluster: setup.replica_nodes.is_some(),
+            replicas_tolerate_cordon: setup.replicas_tolerate_cordon,
             plan: plan.clone(),
             doors,
             kureds,
