@@ -285,6 +285,10 @@ fn volume_replicas(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(
     for (_, engine) in views::all(objects, "longhorn.io", "engines") {
         let modes = engine.at("/status/replicaModeMap").and_then(Value::as_object);
         let healthy = modes.into_iter().flatten().filter(|(_, mode)| mode.as_str() == Some("RW"));
+        // Until an engine has reported the modes, it uses the replicas whose addresses it has.
+        let is_unreported = modes.is_none() && engine["status"]["currentState"] != "stopped";
+        let addresses = engine.at("/status/currentReplicaAddressMap").and_then(Value::as_object);
+        let healthy = healthy.chain(addresses.filter(|_| is_unreported).into_iter().flatten());
         let on: BTreeSet<&str> = healthy.filter_map(|(name, _)| replicas.get(name.as_str()).copied()).collect();
         if on.len() == 1 && on.contains(node) {
             let volume = object::text(engine, "/spec/volumeName");
@@ -453,6 +457,14 @@ pub(super) mod tests {
         ("two replicas", false, |history| run(history, |history| volume(history, &["n1", "n2"]), 60)),
         ("the only replica is elsewhere", false, |history| run(history, |history| volume(history, &["n2"]), 60)),
         ("the only replica", true, |history| run(history, |history| volume(history, &["n1"]), 60)),
+        ("the only replica of an engine without modes", true, |history| {
+            let fault = |history: &mut HistoryBuilder| {
+                volume(history, &["n1"]);
+                let key = ObjectKey::new("longhorn.io", "engines", fixture::LONGHORN_NAMESPACE, "data-e-0");
+                history.change("world", &key, |engine| engine["status"]["replicaModeMap"] = json!(null));
+            };
+            run(history, fault, 60);
+        }),
         ("the other replica has failed", true, |history| {
             run(
                 history,
