@@ -1,197 +1,229 @@
-//! A Longhorn volume: its attachment, and how its replicas fail and are rebuilt.
+//! A Longhorn volume: its attachment, and what its engine reports.
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
-use super::{DrainPolicy, Members, Settings};
+use super::member::Manager;
+use super::replicas::{Replica, Replicas};
+use super::{Input, Member};
+
+/// From an attach until the engine reports its replicas.
+const FIRST_POLL: SignedDuration = SignedDuration::from_secs(5);
+/// From the request of an eviction until Longhorn attaches a detached volume for it.
+const EVICTION_DELAY: SignedDuration = SignedDuration::from_secs(21);
 
 /// `status.state`, with the node of the engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Attachment {
     Detached,
     Attaching(String),
-    Attached(String),
+    Attached(String, Engine),
     Detaching(String),
+    /// Detaching and faulted, because the engine died or did not start.
+    Crashed(String),
 }
 
-/// The state of a replica.
+/// The engine of an attached volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Engine {
+    /// Running since this time, and without a `replicaModeMap`.
+    Started(Timestamp),
+    /// The modes by node. They follow a failure one reconcile later.
+    Polled(BTreeMap<String, Mode>),
+    /// Its node is not Ready.
+    Unknown,
+}
+
+/// The mode of a replica in its engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Replica {
-    /// Healthy since this time.
-    Healthy(Timestamp),
-    /// The failure time, and since when it had been healthy (`None` if it failed while rebuilding).
-    Failed(Timestamp, Option<Timestamp>),
-    /// The progress in percent.
-    Rebuilding(u8),
+pub(super) enum Mode {
+    ReadWrite,
+    /// With the progress in percent.
+    WriteOnly(u8),
+    /// Since this time.
+    Error(Timestamp),
 }
 
-/// A volume with at most one replica per node.
+/// A request to attach a volume to a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Ticket {
+    Pod(String),
+    Eviction(String),
+}
+
+impl Ticket {
+    pub(super) fn node(&self) -> &str {
+        let (Self::Pod(node) | Self::Eviction(node)) = self;
+        node
+    }
+}
+
+/// A volume with its engine and replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
-    pub(super) desired_replicas: usize,
     pub(super) attachment: Attachment,
-    pub(super) replicas: BTreeMap<String, Replica>,
+    pub(super) ticket: Option<Ticket>,
+    pub(super) replicas: Replicas,
+    /// Set only while the volume is degraded.
     pub(super) degraded_at: Option<Timestamp>,
-    /// A new replica is needed, but no node accepts it.
-    pub(super) unschedulable: bool,
 }
 
 impl Volume {
     /// A detached volume with a healthy replica on each of these nodes.
     pub fn on(nodes: &[&str], now: Timestamp) -> Self {
-        let replicas = nodes.iter().map(|node| ((*node).to_owned(), Replica::Healthy(now))).collect();
-        Self {
-            desired_replicas: nodes.len(),
-            attachment: Attachment::Detached,
-            replicas,
-            degraded_at: None,
-            unschedulable: false,
-        }
+        Self { attachment: Attachment::Detached, ticket: None, replicas: Replicas::on(nodes, now), degraded_at: None }
     }
 
     /// Whether it has the desired number of healthy replicas.
     pub fn is_fully_replicated(&self) -> bool {
-        self.healthy().count() >= self.desired_replicas
+        self.replicas.healthy().count() >= self.replicas.desired
     }
 
     /// The node whose pods can use it.
     pub fn attached_to(&self) -> Option<&str> {
-        self.engine().filter(|_| matches!(self.attachment, Attachment::Attached(_)))
+        self.engine_node().filter(|_| matches!(self.attachment, Attachment::Attached(..)))
     }
 
     /// Fails the replicas on the selected nodes. Returns whether any replica changed.
     pub fn fail(&mut self, selected: impl Fn(&str) -> bool, now: Timestamp) -> bool {
-        let (was_replicated, mut failed) = (self.is_fully_replicated(), false);
-        for (_, replica) in self.replicas.iter_mut().filter(|(node, _)| selected(node)) {
-            *replica = match *replica {
-                Replica::Healthy(since) => Replica::Failed(now, Some(since)),
-                Replica::Rebuilding(_) => Replica::Failed(now, None),
-                Replica::Failed(..) => continue,
-            };
-            failed = true;
-        }
-        // Set on the transition only: a second failure does not prolong the wait.
-        if was_replicated && !self.is_fully_replicated() {
-            self.degraded_at = Some(now);
-        }
-        failed
+        self.replicas.fail(|node, _| selected(node), now)
     }
 
     /// Fails the replicas on all other nodes, if this node has a healthy one.
     pub fn fail_all_but(&mut self, node: &str, now: Timestamp) {
-        if self.healthy().any(|one| one == node) {
+        if self.replicas.healthy().any(|one| one == node) {
             self.fail(|other| other != node, now);
         }
     }
 
-    pub(super) fn engine(&self) -> Option<&str> {
+    /// Deletes the replica on a node.
+    pub fn delete_replica(&mut self, node: &str) {
+        self.replicas.by_node.remove(node);
+    }
+
+    pub(super) fn engine_node(&self) -> Option<&str> {
         match &self.attachment {
             Attachment::Detached => None,
-            Attachment::Attaching(node) | Attachment::Attached(node) | Attachment::Detaching(node) => Some(node),
+            Attachment::Attaching(node)
+            | Attachment::Attached(node, _)
+            | Attachment::Detaching(node)
+            | Attachment::Crashed(node) => Some(node),
         }
     }
 
-    pub(super) fn has_replica_on(&self, node: &str) -> bool {
-        self.replicas.contains_key(node)
+    /// An engine stops at the beginning of a detach, before the replicas.
+    pub(super) fn runs_engine_on(&self, node: &str) -> bool {
+        matches!(&self.attachment, Attachment::Attaching(host) | Attachment::Attached(host, _) if host == node)
     }
 
-    /// The number of healthy replicas on ready, uncordoned nodes.
-    pub(super) fn safe_replicas(&self, members: &Members) -> usize {
-        self.healthy().filter(|node| accepts_replicas(members, node)).count()
+    pub(super) fn runs_replica_on(&self, node: &str) -> bool {
+        self.engine_node().is_some() && self.replicas.by_node.get(node).is_some_and(|replica| !replica.has_failed())
+    }
+
+    /// The engine's `replicaModeMap`, if it has one.
+    pub(super) const fn modes(&self) -> Option<&BTreeMap<String, Mode>> {
+        if let Attachment::Attached(_, Engine::Polled(modes)) = &self.attachment { Some(modes) } else { None }
     }
 
     /// `status.robustness`
-    pub(super) fn robustness(&self, members: &Members) -> &'static str {
-        match self.attached_to() {
-            _ if self.is_faulted() => "faulted",
-            Some(node) if is_running(members, node) && self.is_fully_replicated() => "healthy",
-            Some(node) if is_running(members, node) => "degraded",
-            _ => "unknown",
+    pub(super) fn robustness(&self) -> &'static str {
+        match self.modes() {
+            _ if self.replicas.have_all_failed() || matches!(self.attachment, Attachment::Crashed(_)) => "faulted",
+            None => "unknown",
+            Some(_) if self.degraded_at.is_some() => "degraded",
+            Some(_) => "healthy",
         }
-    }
-
-    fn healthy(&self) -> impl Iterator<Item = &str> {
-        let healthy = self.replicas.iter().filter(|(_, replica)| matches!(replica, Replica::Healthy(_)));
-        healthy.map(|(node, _)| node.as_str())
-    }
-
-    fn is_faulted(&self) -> bool {
-        self.healthy().next().is_none()
     }
 
     /// Takes one step toward being fully replicated and attached to its pod's node.
-    pub(super) fn advance(&mut self, claim: Option<&str>, members: &Members, settings: Settings, now: Timestamp) {
-        match self.attachment.clone() {
-            Attachment::Detached if self.is_faulted() => self.salvage(members),
-            Attachment::Detached => {
-                let served = self.healthy().any(|node| is_running(members, node));
-                if let Some(node) = claim.filter(|node| served && is_running(members, node)) {
-                    self.attachment = Attachment::Attaching(node.to_owned());
-                }
+    pub(super) fn advance(&mut self, claim: Option<&str>, input: Input<'_>) {
+        self.replicas.clean_up(input);
+        self.update_ticket(claim, input.now);
+        self.attachment = match std::mem::replace(&mut self.attachment, Attachment::Detached) {
+            Attachment::Detached => self.attach(input),
+            Attachment::Attaching(node) => self.run(node, None, input),
+            Attachment::Attached(node, engine) => self.run(node, Some(engine), input),
+            Attachment::Detaching(_) | Attachment::Crashed(_) => {
+                self.replicas.fail(|_, replica| !matches!(replica, Replica::Healthy(_)), input.now);
+                Attachment::Detached
             }
-            Attachment::Attaching(node) => {
-                self.attachment = Attachment::Attached(node);
-                self.fail(|node| !is_running(members, node), now);
-            }
-            Attachment::Attached(node) if claim != Some(&node) || self.is_faulted() => {
-                self.attachment = Attachment::Detaching(node);
-                for replica in self.replicas.values_mut().filter(|one| matches!(one, Replica::Rebuilding(_))) {
-                    *replica = Replica::Failed(now, None);
-                }
-            }
-            Attachment::Attached(node) => {
-                if !self.fail(|node| !is_running(members, node), now) && is_running(members, &node) {
-                    self.rebuild(members, settings, now);
-                }
-            }
-            Attachment::Detaching(_) => self.attachment = Attachment::Detached,
+        };
+        if self.modes().is_none() {
+            self.degraded_at = None;
         }
     }
 
-    /// `auto-salvage`: restores the replica that failed last, once its node is back.
-    fn salvage(&mut self, members: &Members) {
-        let had_data = self.replicas.iter().filter_map(|(node, replica)| match replica {
-            Replica::Failed(at, Some(since)) => Some((*at, is_running(members, node), node.clone(), *since)),
+    /// A pod takes precedence over an eviction. Another node is requested only once the volume is detached.
+    fn update_ticket(&mut self, claim: Option<&str>, now: Timestamp) {
+        let due = self.replicas.evicting.iter().find(|(_, since)| now >= **since + EVICTION_DELAY);
+        let wanted = claim.map(|node| Ticket::Pod(node.to_owned()));
+        let wanted = wanted.or_else(|| due.map(|(node, _)| Ticket::Eviction(node.clone())));
+        self.ticket = wanted.filter(|ticket| self.engine_node().is_none_or(|node| node == ticket.node()));
+    }
+
+    /// A detached volume notices the loss of a replica only here.
+    fn attach(&mut self, input: Input<'_>) -> Attachment {
+        if self.replicas.have_all_failed() {
+            self.replicas.salvage(input);
+            return Attachment::Detached;
+        }
+        let served = self.replicas.healthy().any(|node| input.is(node, Member::responds));
+        let node = self.ticket.as_ref().map(Ticket::node).filter(|node| served && input.is(node, Member::responds));
+        let Some(node) = node.map(str::to_owned) else { return Attachment::Detached };
+        self.fail_lost(input);
+        Attachment::Attaching(node)
+    }
+
+    fn fail_lost(&mut self, input: Input<'_>) {
+        self.fail(|node| !input.is(node, Member::is_running), input.now);
+    }
+
+    /// One step of a volume that is attaching (no engine yet) or attached.
+    fn run(&mut self, node: String, engine: Option<Engine>, input: Input<'_>) -> Attachment {
+        if self.ticket.is_none() || self.replicas.have_all_failed() {
+            return Attachment::Detaching(node);
+        }
+        let engine = match (input.members.get(&node).map(|member| member.manager), engine) {
+            (Some(Manager::Silent | Manager::Unknown), None) => return Attachment::Attaching(node),
+            (Some(Manager::Silent), Some(same)) => return Attachment::Attached(node, same),
+            (Some(Manager::Unknown), Some(_)) => return Attachment::Attached(node, Engine::Unknown),
+            (Some(Manager::Running), None) if !input.without_iscsi.contains(&node) => Some(Engine::Started(input.now)),
+            (Some(Manager::Running), Some(Engine::Started(at))) if input.now < at + FIRST_POLL => {
+                Some(Engine::Started(at))
+            }
+            (Some(Manager::Running), Some(Engine::Started(_))) => Some(self.poll(&BTreeMap::new(), input)),
+            (Some(Manager::Running), Some(Engine::Polled(modes))) => Some(self.poll(&modes, input)),
             _ => None,
-        });
-        if let Some((_, true, node, since)) = had_data.max() {
-            self.replicas.insert(node, Replica::Healthy(since));
+        };
+        self.fail_lost(input);
+        match engine {
+            Some(engine) => Attachment::Attached(node, engine),
+            None => Attachment::Crashed(node),
         }
     }
 
-    /// Rebuilds one replica at a time. A failed replica is reused as soon as its node accepts it; a new one is created
-    /// after the replenishment wait.
-    fn rebuild(&mut self, members: &Members, settings: Settings, now: Timestamp) {
-        self.unschedulable = false;
-        for replica in self.replicas.values_mut() {
-            if let Replica::Rebuilding(done) = *replica {
-                let done = done.saturating_add(settings.rebuild_step);
-                *replica = if done < 100 { Replica::Rebuilding(done) } else { Replica::Healthy(now) };
-                return;
-            }
+    /// Reads the modes. No rebuild starts while one of them is `ERR` (`hasEngineStatusSynced`).
+    fn poll(&mut self, before: &BTreeMap<String, Mode>, input: Input<'_>) -> Engine {
+        self.replicas.rebuild(input);
+        let mode = |(node, replica): (&String, &Replica)| {
+            let mode = match (*replica, before.get(node)) {
+                (Replica::Healthy(_), _) => Mode::ReadWrite,
+                (Replica::Rebuilding(done), _) => Mode::WriteOnly(done),
+                (Replica::Starting(_), _) | (Replica::Failed(..), None) => return None,
+                (Replica::Failed(..), Some(&Mode::Error(at))) => {
+                    (input.now < at + input.settings.delays.error).then_some(Mode::Error(at))?
+                }
+                (Replica::Failed(..), Some(_)) => Mode::Error(input.now),
+            };
+            Some((node.clone(), mode))
+        };
+        let modes: BTreeMap<String, Mode> = self.replicas.by_node.iter().filter_map(mode).collect();
+        // A second failure does not prolong the wait.
+        self.degraded_at = (!self.is_fully_replicated()).then(|| self.degraded_at.unwrap_or(input.now));
+        if !modes.values().any(|mode| matches!(mode, Mode::Error(_))) {
+            self.replicas.replenish(self.degraded_at, input);
         }
-        let stays = |node: &str| settings.policy != DrainPolicy::BlockForEviction || accepts_replicas(members, node);
-        if self.healthy().filter(|node| stays(node)).count() >= self.desired_replicas {
-            return self.replicas.retain(|node, replica| matches!(replica, Replica::Healthy(_)) && stays(node));
-        }
-        if !settings.rebuilds {
-            return;
-        }
-        let failed =
-            || self.replicas.iter().filter(|(_, one)| matches!(one, Replica::Failed(..))).map(|(node, _)| node);
-        let waits = failed().next().is_some() && self.degraded_at.is_some_and(|at| now < at + settings.replenishment);
-        let free = members.keys().filter(|node| !waits && !self.has_replica_on(node));
-        let place = failed().chain(free).find(|node| accepts_replicas(members, node)).cloned();
-        self.unschedulable = place.is_none() && !waits;
-        self.replicas.extend(place.map(|node| (node, Replica::Rebuilding(0))));
+        Engine::Polled(modes)
     }
-}
-
-fn is_running(members: &Members, node: &str) -> bool {
-    members.get(node).is_some_and(|member| member.is_running())
-}
-
-fn accepts_replicas(members: &Members, node: &str) -> bool {
-    members.get(node).is_some_and(|member| member.accepts_replicas())
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::apiserver::http::Inner;
 use crate::cluster::fixture::{self, METRICS_SERVER};
-use crate::cluster::longhorn::{self, DrainPolicy, Longhorn, Volume};
+use crate::cluster::longhorn::{self, Delays, DrainPolicy, Longhorn, Volume};
 use crate::cluster::{self, World};
 use crate::random::Random;
 use crate::scenarios::{defaults, scenario};
@@ -81,8 +81,8 @@ impl Shape {
         let (first, count) = (random.one_of([0, 1, 2, 3, 4]), random.one_of([1, 1, 2, 2, 3]));
         let volumes: Vec<usize> = (0..random.one_of([1, 2, 3])).map(|_| random.one_of([2, 3])).collect();
         let has_room = volumes.iter().all(|replicas| *replicas < nodes.len());
-        let moving = if has_room { DrainPolicy::BlockForEviction } else { DrainPolicy::BlockIfLast };
-        Self {
+        let moving = if has_room { DrainPolicy::BlockForEviction } else { DrainPolicy::BlockForEvictionIfLast };
+        let mut shape = Self {
             nodes,
             requested: nodes.iter().cycle().skip(first).take(count).copied().collect(),
             method: random.one_of([
@@ -102,14 +102,19 @@ impl Shape {
                 ]),
                 replenishment: SignedDuration::from_secs(random.one_of([30, 600, 600])),
                 rebuild_step: random.one_of([10, 25, 50]),
-                rebuilds: true,
+                ..longhorn::Settings::default()
             },
             instances: random.one_of([0, 2, 3, 3]),
             reboot: Duration::from_secs(random.one_of([5, 20, 20, 70])),
             resets_coredns: random.chance(250),
             when_healed: random.one_of([WhenHealed::Finish, WhenHealed::Wait]),
             strict: random.chance(500),
+        };
+        // Another random value would change the faults of every seed.
+        if shape.longhorn.rebuild_step == 50 {
+            shape.longhorn.delays = Delays::MEASURED;
         }
+        shape
     }
 
     /// maint's settings, with a window that outlasts the simulation.
