@@ -1,10 +1,8 @@
 # The night with maint's default waits and 45 seconds of downtime, against its limit: the sum of the drains, the
 # downtimes and the configured soak.
 readonly DOWN_SECONDS=45 SOAK_SECONDS=$((2 * 30 + 60))
-down_before=$(<"$STATE/down-seconds")
-echo "$DOWN_SECONDS" >"$STATE/down-seconds"
-reconfigure '/^\[run\]/,/^$/d; /^\[monitor\]/,/^$/d; /^\[canary\]/,/^$/d' --set canary.enabled=false
-wait_until 240 is_clear
+set_down_seconds "$DOWN_SECONDS"
+use_default_waits
 
 # shellcheck source=/dev/null
 source "$HERE/cases/night.sh"
@@ -15,5 +13,4 @@ night_runs | jq -r --argjson fixed $((DOWN_SECONDS + SOAK_SECONDS)) '
   "figure night.seconds \($night) s", "figure night.limit \($limit) s",
   "figure night.ratio_limit \($night / $limit * 100 | round / 100) x"'
 
-echo "$down_before" >"$STATE/down-seconds"
 install_maint

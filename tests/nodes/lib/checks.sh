@@ -43,6 +43,12 @@ audited_requests() {
     unique_by(.auditID) | map({verb, code: .responseStatus.code})'
 }
 
+# evictions_since TIME: the pods that maint evicted, without its dry runs.
+evictions_since() {
+  cat "$STATE"/worker?/log/audit/*.log | jq -Rr --arg from "$1" 'fromjson? | select(.requestReceivedTimestamp >= $from and
+    .objectRef.subresource == "eviction" and .responseStatus.code == 201 and (.requestURI | test("dryRun") | not)).objectRef.name'
+}
+
 # The requests that the receivers got during this case.
 notifications() { tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl"; }
 
@@ -93,6 +99,11 @@ leader_node() {
   local holder
   holder=$(kubectl -n "$NAMESPACE" get leases -o 'jsonpath={.items[0].spec.holderIdentity}')
   kubectl -n "$NAMESPACE" get pod "${holder%_*}" -o 'jsonpath={.spec.nodeName}'
+}
+
+use_default_waits() {
+  reconfigure '/^\[run\]/,/^$/d; /^\[monitor\]/,/^$/d; /^\[canary\]/,/^$/d' --set canary.enabled=false
+  wait_until 240 is_clear
 }
 
 # before_reboot NODE SCRIPT: `systemctl reboot` runs this first, and fails if it does. A boot removes it.

@@ -3,7 +3,10 @@
 readonly STATE=/var/cache/maint-nodes
 readonly NETWORK=10.88.0
 readonly HUB_ADDRESS=$NETWORK.254
-readonly NODES=(worker1 worker2 worker3)
+readonly ALL_NODES=(worker1 worker2 worker3)
+# The nodes of the cluster that was started last.
+NODES=("${ALL_NODES[@]}")
+[[ ! -r $STATE/nodes ]] || read -ra NODES <"$STATE/nodes"
 # Where maint is installed. It is not the default namespace, so that a hard-coded name fails.
 NAMESPACE=ops
 # Nothing of the caller's environment, such as a proxy or a kubeconfig, reaches the cluster.

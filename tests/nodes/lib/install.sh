@@ -22,6 +22,9 @@ run_documented() {
 write_config() {
   local config=$STATE/user/overlay/maint.toml
   sed -e "${1:-}" "$HERE/manifests/maint.toml" | sed "s|@BUSYBOX@|$(<"$STATE/busybox.reference")|; s/@NAMESPACE@/$NAMESPACE/" >"$config"
+  # What `maint init` proposes for one node.
+  ((${#NODES[@]} > 1)) || sed -i '/^\[run\]/a allow_self = true
+    $a [coredns]\nmin_replicas = 1\nmin_nodes = 1\n[control_plane]\nallow_quorum_loss = true' "$config"
 }
 
 # reconfigure [SED_SCRIPT [HELM_FLAG...]]: rolls out the test configuration with these changes.
@@ -53,12 +56,12 @@ install_kured() {
   cp "$ROOT/tests/fixtures/kured-raw/kured.yaml" "$overlay/kured-ds.yaml"
   documented kured/README.md components | cat - "$HERE/manifests/kured-overlay.yaml" >"$overlay/kustomization.yaml"
   kubectl kustomize "$overlay" | sed "s/maint.maint.svc/maint.$NAMESPACE.svc/" |
-    kubectl apply --server-side -l '!app.kubernetes.io/part-of' -f -
+    kubectl apply --server-side --force-conflicts -l '!app.kubernetes.io/part-of' -f -
   kubectl -n kube-system rollout status daemonset/kured --timeout=120s
 }
 
 install_all() {
-  local user=$STATE/user
+  local user=$STATE/user paths=$((${#NODES[@]} ** 2))
   mkdir -p "$user"/{maint,overlay,kured}
   cp -r "$ROOT/deploy" "$user/maint"
   ln -sfn ../maint/deploy "$user/overlay/deploy"
@@ -68,9 +71,10 @@ install_all() {
   maint doctor --pre | tee "$STATE/doctor-pre.log"
   install_maint
   load_kured_image
-  kubectl apply -f "$HERE/manifests/shop.yaml"
+  # Their budgets and anti-affinity need three nodes.
+  ((${#NODES[@]} == 1)) || kubectl apply -f "$HERE/manifests/shop.yaml"
   install_kured
   run_documented kured/README.md "rollout status"
   log "waiting for the first post-check"
-  wait_until 180 grep -q "post-check.*9/9" "$STATE/notifications.jsonl"
+  wait_until 180 grep -q "post-check.*$paths/$paths" "$STATE/notifications.jsonl"
 }

@@ -17,19 +17,24 @@ cluster_down() {
   fi
   [[ -e $STATE/cgroups ]] || return 0
   for node in "${NODES[@]}"; do remove_cgroups "$node"; done
-  rm -rf --one-file-system "${STATE:?}"/{bin,hub.pid,worker?/lib}
+  rm -rf --one-file-system "${STATE:?}"/{bin,longhorn,hub.pid,worker?/lib}
 }
 
+# cluster_up [NODE_COUNT]
 cluster_up() {
   local -i started
   local node
+  [[ -z ${MAINT_TEST_LONGHORN:-} ]] || check_longhorn
   cluster_down
   rm -rf --one-file-system "$STATE"
   install -d -m 700 "$STATE" "$STATE/home"
+  NODES=("${ALL_NODES[@]:0:${1:-3}}")
+  echo "${NODES[*]}" >"$STATE/nodes"
   copy_programs
+  [[ -z ${MAINT_TEST_LONGHORN:-} ]] || copy_longhorn
   started=$SECONDS
   cgroup_prefixes >"$STATE/cgroups"
-  echo "${MAINT_TEST_DOWN_SECONDS:-5}" >"$STATE/down-seconds"
+  set_down_seconds "${MAINT_TEST_DOWN_SECONDS:-5}"
   create_receiver_certificate
   start_hub
   for node in "${NODES[@]}"; do wait_until 60 on "$node" ctr --connect-timeout 1s version; done
@@ -41,8 +46,12 @@ cluster_up() {
   kubectl create clusterrolebinding kubeadm:cluster-admins --clusterrole cluster-admin --group kubeadm:cluster-admins
   kubectl label nodes --all node-role.kubernetes.io/control-plane=
   install_coredns
+  ! has_longhorn || install_longhorn
   echo "figure nodes.start $((SECONDS - started)) s"
 }
+
+# set_down_seconds SECONDS: how long a rebooting node is off. Each case starts with the default.
+set_down_seconds() { echo "$1" >"$STATE/down-seconds"; }
 
 # Nodes mount over directories that may hold the checkout, so they run from copies.
 copy_programs() {
@@ -77,8 +86,10 @@ start_hub() {
 
 # All members start together from kubeadm's phases; nothing joins.
 configure_control_plane() {
-  local config=$STATE/$1/kubeadm.yaml phase
-  sed "s/@NODE@/$1/; s/@ADDRESS@/$(address_of "$1")/; s/@KUBERNETES@/$(kubernetes_version)/; s/@ETCD@/$(etcd_version)/" \
+  local config=$STATE/$1/kubeadm.yaml phase node members=
+  for node in "${NODES[@]}"; do members+=",$node=https://$(address_of "$node"):2380"; done
+  sed "s/@NODE@/$1/; s/@ADDRESS@/$(address_of "$1")/; s/@KUBERNETES@/$(kubernetes_version)/; s/@ETCD@/$(etcd_version)/
+    s|@MEMBERS@|${members#,}|" \
     "$HERE/node/kubeadm.yaml" >"$config"
   if [[ $1 != worker1 ]]; then
     on worker1 tar -C /etc -c kubernetes/pki/{{ca,front-proxy-ca,etcd/ca}.{crt,key},sa.{key,pub}} | on "$1" tar -C /etc -x
@@ -98,6 +109,10 @@ configure_control_plane() {
 install_coredns() {
   on worker1 kubeadm init phase addon coredns --config "$STATE/worker1/kubeadm.yaml" --print-manifest |
     sed '/forward \./,/}/d; /cache 30 {/,/}/d; /^ *loop$/d; s/replicas: 2/replicas: 0/' | kubectl apply -f -
-  kubectl -n kube-system patch deployment coredns --patch-file "$HERE/manifests/coredns-patch.yaml"
+  if ((${#NODES[@]} > 1)); then
+    kubectl -n kube-system patch deployment coredns --patch-file "$HERE/manifests/coredns-patch.yaml"
+  else
+    kubectl -n kube-system scale deployment coredns --replicas=1
+  fi
   kubectl -n kube-system rollout status deployment/coredns --timeout=180s
 }

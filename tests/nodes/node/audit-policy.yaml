@@ -1,7 +1,7 @@
-# Logs the requests of the service accounts outside kube-system, which are maint's. The night cases count them.
+# Logs the requests of the service accounts outside kube-system and Longhorn, which are maint's. The night cases count them.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules:
-  - {level: None, userGroups: ["system:serviceaccounts:kube-system"]}
+  - {level: None, userGroups: ["system:serviceaccounts:kube-system", "system:serviceaccounts:longhorn-system"]}
   - {level: Metadata, userGroups: ["system:serviceaccounts"]}

@@ -16,7 +16,7 @@ etcd:
     imageTag: "@ETCD@"
     # Three members share two cores and one disk.
     extraArgs:
-      - {name: initial-cluster, value: "worker1=https://10.88.0.1:2380,worker2=https://10.88.0.2:2380,worker3=https://10.88.0.3:2380"}
+      - {name: initial-cluster, value: "@MEMBERS@"}
       - {name: heartbeat-interval, value: "200"}
       - {name: election-timeout, value: "2000"}
       - {name: unsafe-no-fsync, value: "true"}

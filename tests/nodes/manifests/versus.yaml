@@ -1,0 +1,73 @@
+# The workloads of the comparison with plain kured. Each pod needs 10 seconds to become Ready. Only `trio` has a budget.
+apiVersion: v1
+kind: Namespace
+metadata: {name: night}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: probe, namespace: night}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: single, namespace: night, labels: {app: single}}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: single}}
+  template:
+    metadata: {labels: {app: single}}
+    spec:
+      containers:
+        - name: web
+          image: nodes.test/busybox:1
+          command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
+          readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: single, namespace: night}
+spec: {selector: {app: single}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: pair, namespace: night, labels: {app: pair}}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: pair}}
+  template:
+    metadata: {labels: {app: pair}}
+    spec:
+      containers:
+        - name: web
+          image: nodes.test/busybox:1
+          command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
+          readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: pair, namespace: night}
+spec: {selector: {app: pair}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: trio, namespace: night, labels: {app: trio}}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: trio}}
+  template:
+    metadata: {labels: {app: trio}}
+    spec:
+      containers:
+        - name: web
+          image: nodes.test/busybox:1
+          command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
+          readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: trio, namespace: night}
+spec: {selector: {app: trio}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: trio, namespace: night}
+spec: {minAvailable: 2, selector: {matchLabels: {app: trio}}}
