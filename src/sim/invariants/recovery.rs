@@ -144,7 +144,8 @@ fn stuck_pod(objects: &Objects, node: &str) -> Option<String> {
 }
 
 /// `no-outage-by-eviction`: maint does not evict the last Ready pod of a ReplicaSet that should have several. It may if
-/// a budget decides, if no replacement can be scheduled, or if another replica failed too recently to be noticed.
+/// a budget decides, if no replacement can run on another node, or if another replica failed too recently to be
+/// noticed.
 pub fn no_outage_by_eviction(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     // When each ReplicaSet last lost a Ready pod for a reason other than maint.
@@ -178,7 +179,9 @@ fn is_last_replica(objects: &Objects, set: &ObjectKey, pod: &Value) -> bool {
         .filter(|other| object::uid(other) != object::uid(pod) && replica_set_of(other).as_ref() == Some(set));
     let is_unschedulable =
         |other: &Value| object::condition(other, "PodScheduled").is_some_and(|one| one["reason"] == "Unschedulable");
-    desired > Some(1) && !has_budget && !others.any(|other| is_serving(other) || is_unschedulable(other))
+    let is_bound = objects.get(set).is_some_and(|set| set.at("/spec/template/spec/nodeName").is_some());
+    let can_move = !is_bound && all(objects, "", "nodes").count() > 1;
+    desired > Some(1) && can_move && !has_budget && !others.any(|other| is_serving(other) || is_unschedulable(other))
 }
 
 #[cfg(test)]
