@@ -200,7 +200,7 @@ mod tests {
         ("all still on the target at hand-over, one node accepted", |world| on(world, ["worker2", "worker2"]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, BLOCK, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker2"),
         ("k3s#9274: one node after the return", |world| { endpoints(world)[1]["conditions"]["ready"] = json!(false); world.named(SourceId::DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, settle, BLOCK, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not counted (not \
              ready)"),
-        ("the drain left both on one node", |world| on(world, ["worker1", "worker1"]), settle, Status::Warn, COLOCATED, "on 1 Ready node (minimum 2)"),
+        ("the drain left both on one node", |world| on(world, ["worker1", "worker1"]), settle, Status::Warn, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b on worker1"),
         ("settled with one of them on the target", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, settle, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
         ("no endpoints", |world| { *endpoints(world) = Value::Null; world.of(SourceId::DnsPods).clear(); }, start, BLOCK, Reason::CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
         ("maint's kinds are absent", |world| drop(world.0.remove(&SourceId::Maintenances)), start, PASS, Reason::Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),

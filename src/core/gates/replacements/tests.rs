@@ -174,6 +174,20 @@ fn webhooks_that_run_only_on_the_target() {
         add_webhook(world, "mesh", "worker2");
         world.of(ValidatingWebhooks)[1]["webhooks"][0]["namespaceSelector"] = except("mesh");
     }
+    fn alone(world: &mut World) {
+        excludes_itself(world);
+        world.of(Nodes).retain(|node| node["metadata"]["name"] == "worker2");
+    }
+    fn with_maint(world: &mut World) {
+        alone(world);
+        let mut own = pod("maint-a");
+        own["metadata"]["namespace"] = json!("maint");
+        own["metadata"]["labels"] = json!({"app.kubernetes.io/name": "maint"});
+        world.of(TargetPods).push(own);
+    }
+    fn by_pod(case: &mut Case) {
+        case.run = Some(RunContext { action: Some(crate::api::Action::Pod), ..RunContext::default() });
+    }
     fn with_budget(world: &mut World) {
         let mut budget = budget("guard", 1, 2, 2);
         budget["metadata"]["namespace"] = json!("guard");
@@ -189,6 +203,10 @@ fn webhooks_that_run_only_on_the_target() {
         ("a budget keeps one backend", with_budget, start, Pass, Passed, ""),
         ("the backend stays", |w| w.named(TargetPods, "guard")["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), start, Pass, Passed, ""),
         ("the backend is pinned", |w| { excludes_itself(w); w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"}); }, start, Block, WebhookOnlyOnTarget, "shop/web-a"),
+        ("the only node", alone, start, Pass, Passed, ""),
+        ("the only node, with maint on it", with_maint, start, Block, WebhookOnlyOnTarget, "maint's pod could not be replaced"),
+        ("the only node, with an action pod", alone, by_pod, Block, WebhookOnlyOnTarget, "the action pod could not be created"),
+        ("the only node, and its cordon", |w| { alone(w); on_update(w, "nodes"); }, start, Block, WebhookOnlyOnTarget, "could not be uncordoned"),
         ("two intercept each other", two_webhooks, start, Block, WebhookOnlyOnTarget, ""),
         ("one waits for the other", |w| { two_webhooks(w); hook(w)["objectSelector"] = json!({"matchLabels": {"a": "b"}}); }, start, Pass, Passed, ""),
     ];

@@ -265,7 +265,7 @@ fn checked(site: &Site) -> MaintenanceStatus {
 /// To run more: `MAINT_SIM_PLAIN_SITES=500 cargo test --lib never_worse`.
 #[test]
 fn never_worse_than_a_plain_drain() {
-    let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::or_full(10, 100));
+    let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::or_full(15, 200));
     let (good, bad): (Vec<_>, Vec<_>) = (0..sites).map(|seed| check(&Site::draw(seed))).partition(Result::is_ok);
     let bad: Vec<String> = bad.into_iter().filter_map(Result::err).collect();
     assert!(bad.is_empty(), "{} of {sites} failed\n{}", bad.len(), bad.join("\n\n"));
@@ -323,4 +323,20 @@ fn drain_fails_when_it_is_known_to_be_impossible() {
     assert_eq!((result.end.outcome.as_str(), result.end.unschedulable), ("DrainDeadline", false), "{details}");
     assert!(details.contains("the drain cannot finish: default/app0") && result.seconds < 150, "{details}");
     assert_eq!(result.violations, []);
+}
+
+/// Its pods, such as DNS, can start only after the uncordon, and verification can depend on them.
+#[test]
+fn only_node_is_uncordoned_before_it_is_verified() {
+    let site = Site::new(1, false, &[PLAIN]);
+    let result = sample::block_on(async {
+        let sim = site.simulation(true);
+        let script = async {
+            Person::new(&sim, "person").request("reboot", "pod", false).await;
+            sim.until_phase(&["Verifying"]).await;
+            sleep(Duration::from_secs(5)).await;
+        };
+        sim.run(script, |history| FinalState::of(&sim, history)).await
+    });
+    assert_eq!((result.end.phase.as_str(), result.end.unschedulable), ("Verifying", false), "{}", result.details());
 }
