@@ -94,7 +94,7 @@ impl Refusal {
             }
             Self::NoneAllowed { desired, healthy, operator, unready, .. } => {
                 let lifted = match operator {
-                    Some(one) => format!("; {one} relaxes it automatically"),
+                    Some(one) => format!("; {}", one.relaxation()),
                     None if *unready => format!("; {ALLOW_UNHEALTHY}"),
                     None => String::new(),
                 };

@@ -80,6 +80,14 @@ impl Operator {
         pod.metadata.labels.get("app").is_some_and(|app| app == "rook-ceph-osd")
     }
 
+    /// Says that the operator relaxes its budget. For Longhorn that depends on the volumes, which its gates judge.
+    pub(super) fn relaxation(self) -> String {
+        match self {
+            Self::Longhorn => "Longhorn removes it once no volume needs this node".to_owned(),
+            other => format!("{other} relaxes it automatically"),
+        }
+    }
+
     /// Returns what to do if the operator does not relax its budget.
     pub const fn advice(self) -> &'static str {
         match self {
@@ -87,10 +95,7 @@ impl Operator {
                 "the operator moves the primary after the cordon; for a single-instance cluster, set \
                  nodeMaintenanceWindow inProgress with reusePVC, or enablePDB: false"
             }
-            Self::Longhorn => {
-                "Longhorn removes the budget when no volume needs this node; if a volume's last replica is \
-                 here, see Longhorn's node-drain-policy setting"
-            }
+            Self::Longhorn => "if a volume's last replica is here, see Longhorn's node-drain-policy setting",
             Self::KubeVirt => "KubeVirt migrates the virtual machine first; stop it if it cannot live-migrate",
             Self::Rook => "Rook allows disruptions in one failure domain at a time; Ceph must be healthy in the others",
             Self::Strimzi => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::eviction::EvictionQueue;
-use super::operator::database_cluster;
+use super::operator::{Operator, database_cluster};
 use super::view::PodEntry;
 use super::wait::WaitReason;
 
@@ -29,6 +29,8 @@ pub struct DrainTriggers {
     pub guarded: bool,
     /// Such a pod is waiting for a replacement.
     pub last_replica: bool,
+    /// Only Longhorn's budgets hold the drain, so its volumes show what it waits for.
+    pub storage: bool,
 }
 
 impl DrainTriggers {
@@ -39,7 +41,8 @@ impl DrainTriggers {
 
     /// Derives the triggers from the remaining pods and their wait reasons.
     pub(super) fn of(waiting: &[(&PodEntry<'_>, &WaitReason)]) -> Self {
-        let mut triggers = Self { all_leaving: true, ..Self::default() };
+        let storage = waiting.iter().all(|(entry, why)| entry.operator == Some(Operator::Longhorn) && why.is_budget());
+        let mut triggers = Self { all_leaving: true, storage: storage && !waiting.is_empty(), ..Self::default() };
         // The current wave. The next one can start once its pods are gone.
         let mut current_wave = None;
         for (entry, why) in waiting {

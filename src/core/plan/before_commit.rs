@@ -81,10 +81,11 @@ pub(super) fn draining(run: &mut Run<'_>) {
         let why = format!("timed out evicting pods: {}", drain::waiting_line(run));
         return run.back_out(Outcome::DrainDeadline, Phase::Failed, why);
     }
-    if let DrainState::InProgress(next, _) = &mut drained
+    if let DrainState::InProgress(next, awaits) = &mut drained
         && Run::worst(&findings).is_none()
     {
         match storage::recheck(run, next) {
+            Recheck::Proceed if awaits.storage => storage::report_cause(run, &findings),
             Recheck::Proceed => {}
             // A step that awaits nothing is followed by a full refresh that includes the volumes.
             Recheck::NeedsFacts => return run.requeue_in(0),

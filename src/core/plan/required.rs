@@ -90,7 +90,7 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
         if record.status.as_ref().is_none_or(|status| status.drain.is_none()) {
             // Needed once, to report the workloads that will have no replica.
             sources.insert(SourceId::ReplicaSets);
-        } else if awaits.is_none() {
+        } else if awaits.is_none_or(|awaits| awaits.storage) {
             // The previous step may have postponed the eviction of an instance manager until the volumes are read.
             sources.extend(super::storage::sources(settings));
         }

@@ -55,3 +55,12 @@ pub(super) fn report(run: &mut Run<'_>, findings: &mut Vec<Finding>, finding: Fi
     findings.push(finding);
     run.store_findings(findings);
 }
+
+/// Stores why Longhorn keeps its budget, such as a rebuild. The drain's own timeout still applies.
+pub(super) fn report_cause(run: &mut Run<'_>, findings: &[Finding]) {
+    let gate = gate(run.input.settings).filter(|_| run.input.facts.longhorn_volumes.known().is_some());
+    let finding = gate.and_then(|gate| run.with_gate_input(Moment::Handover, |input| gate.evaluate(input)));
+    if let Some(finding) = finding.filter(Finding::blocks) {
+        report(run, &mut findings.to_vec(), finding);
+    }
+}

@@ -112,6 +112,8 @@ impl Follow {
             line = format!("{line}: {}", wait.describe(now));
         } else if let Some(wait) = waiting::waits(record, self.settings.as_ref()).first() {
             line = format!("{line}: {}", wait.text);
+        } else if phase == Phase::Pending && status.storage_wait.is_some() {
+            line.push_str(": waiting for Longhorn to stay healthy");
         } else if phase == Phase::Pending {
             line.push_str(": evaluating the gates");
         }

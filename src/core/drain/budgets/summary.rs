@@ -179,7 +179,7 @@ fn evaluate(
                 } else {
                     "it currently protects all of its pods"
                 };
-                (BudgetVerdict::Now, format!("{held}; {one} relaxes it automatically"), one.advice().to_owned())
+                (BudgetVerdict::Now, format!("{held}; {}", one.relaxation()), one.advice().to_owned())
             }
             None => {
                 let leftovers = match budget.expected_pods - expected {

@@ -315,9 +315,8 @@ fn each_budget_has_a_verdict_and_a_remedy() {
             "an instance manager is waited for",
             longhorn(),
             selects(json!({"longhorn.io/component": "instance-manager"}), status(0, 1, 1, 1)),
-            "now (-): it currently protects all of its pods; Longhorn relaxes it automatically | Longhorn \
-             removes the budget when no volume needs this node; if a volume's last replica is here, see \
-             Longhorn's node-drain-policy setting",
+            "now (-): it currently protects all of its pods; Longhorn removes it once no volume needs this node | \
+             if a volume's last replica is here, see Longhorn's node-drain-policy setting",
         ),
         ("no pod of it here", web(1), selects(json!({"app": "db"}), json!({})), ""),
     ];

@@ -53,3 +53,30 @@ fn replica_that_fails_elsewhere_keeps_the_instance_manager() {
     assert_eq!(sim.status().outcome, Outcome::HandoverTimeout.as_str());
     assert!(sim.scene.world.of(SourceId::TargetPods).iter().any(|pod| pod["metadata"]["name"] == "web-0"));
 }
+
+#[test]
+fn drain_that_longhorn_holds_shows_the_rebuild() {
+    let mut sim = draining();
+    let world = &mut sim.scene.world;
+    let manager = &mut world.of(SourceId::TargetPods)[0]["metadata"];
+    manager["namespace"] = json!("longhorn-system");
+    manager["labels"]["longhorn.io/node"] = json!("worker2");
+    world.named(SourceId::LonghornVolumes, "pvc-a")["status"]["robustness"] = json!("degraded");
+    world.named(SourceId::LonghornReplicas, "pvc-a-r-worker3")["spec"]["healthyAt"] = json!("");
+    let engine = &mut world.named(SourceId::LonghornEngines, "pvc-a-e-0")["status"];
+    engine["replicaModeMap"]["pvc-a-r-worker3"] = json!("WO");
+    engine["rebuildStatus"] = json!({"tcp://worker3:10000": {"isRebuilding": true, "progress": 42}});
+
+    let (mut record, facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
+    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    assert!(!evicts(&step));
+    let shown = step.status.findings.iter().any(|one| one.shows_progress() && one.message.contains("42%"));
+    assert!(shown, "{:?}", step.status.findings);
+    record.status = Some(step.status);
+    let required = required_facts(&record, &sim.scene.settings, step.awaits.as_ref());
+    assert!(required.sources.contains(&SourceId::LonghornEngines));
+
+    // A rebuild may take longer than the hand-over timeout.
+    assert!((0..2000).any(|_| !sim.advance()), "{}", sim.describe());
+    assert_eq!(sim.status().outcome, Outcome::DrainDeadline.as_str());
+}
