@@ -16,5 +16,5 @@ wait_for_phase "$node" Cancelled
 run_has "$node" 'all(.timeline[]; .phase != "Cordoning")'
 
 detach_volume wiki
-wait_until 30 is_refused Longhorn
+wait_until 30 is_refused LonghornDetachedReplicaOnTarget
 delete_volume wiki

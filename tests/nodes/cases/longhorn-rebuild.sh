@@ -1,4 +1,5 @@
 # A rebuild delays the next node until the volume has stayed healthy for `settle_for_seconds`.
+reconfigure 's/^settle_for_seconds.*/settle_for_seconds = 30/'
 create_volume notes 3 worker2
 hash=$(volume_data notes fill 1024)
 wait_until 120 is_clear
@@ -14,8 +15,9 @@ wait_for_phase worker1 Succeeded
 stop_recording
 
 jq -es '(map(select(.kind == "Node" and .state.cordoned)) | first.at) as $cordon |
-  map(select(.kind == "Volume" and .at <= $cordon)) | last | debug | .state.robustness == "healthy" and $cordon - .at >= 5
+  map(select(.kind == "Volume" and .at <= $cordon)) | last | debug | .state.robustness == "healthy" and $cordon - .at >= 30
 ' "$RECORDING/storage.jsonl"
 assert_equal "$(fewest_replicas notes)" 2
 assert_equal "$(volume_data notes hash 1024)" "$hash"
 delete_volume notes
+install_maint

@@ -1,5 +1,5 @@
 # The only node reboots and comes back uncordoned: unattended through kured, and on request with action `pod`.
-expect 0 "min_replicas = 1.*allow_quorum_loss = true.*allow_self = true" maint init
+expect 0 "allow_quorum_loss = true.*min_replicas = 1.*allow_self = true" maint init
 kubectl create deployment app --image nodes.test/busybox:1 -- sh -c "trap exit TERM; sleep 999999 & wait"
 kubectl rollout status deployment/app --timeout=60s
 

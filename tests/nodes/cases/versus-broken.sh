@@ -6,7 +6,8 @@ end_broken_night kured
 
 use_side maint
 broken_night maint
-assert_equal "$BROKEN_REBOOTS" 1
-wait_until 240 notified "StaticPodNotReady|etcd-worker"
+wait_for_phase "$(<"$STATE/broken")" Held
+wait_until 60 notified StaticPodNotReady
+assert_equal "$(reboots_since_start)" 1
 end_broken_night maint
 kubectl delete namespace night

@@ -5,5 +5,5 @@ healthy_night kured
 kured_seconds=$NIGHT_SECONDS
 use_side maint
 healthy_night maint
-echo "figure versus.ratio $(jq -n "$NIGHT_SECONDS / $kured_seconds * 100 | round / 100") x"
+figure versus.ratio "$(jq -n "$NIGHT_SECONDS / $kured_seconds * 100 | round / 100")" x
 kubectl delete namespace night

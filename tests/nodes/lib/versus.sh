@@ -3,13 +3,21 @@
 # A broken night has no end, so both sides are observed for this long.
 readonly BROKEN_NIGHT_SECONDS=240
 
-# use_side SIDE: plain kured has its defaults and a short period, and maint is not running.
+declare -rA VERSUS_TARGETS=([versus.pair.down_seconds]=0 [versus.broken.write.down_seconds]=5 [versus.ratio]=1.1)
+
+# figure NAME VALUE UNIT
+figure() {
+  echo "figure $*"
+  jq -rn "select($2 > ${VERSUS_TARGETS[$1]:-infinite}) | \"missed: $1 should be at most ${VERSUS_TARGETS[$1]:-}\""
+}
+
+# use_side SIDE: plain kured has its defaults and the period that it has with maint, which is not running.
 use_side() {
   [[ -e $STATE/bin/kured ]] || echo "note: MAINT_TEST_KURED is not set, so these figures are the fake kured's"
   if [[ $1 == kured ]]; then
     kubectl -n "$NAMESPACE" scale deployment/maint --replicas=0
     kubectl -n kube-system patch daemonset kured --type json \
-      -p '[{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": ["--period=15s"]}]'
+      -p '[{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": ["--period=10s"]}]'
     kubectl -n kube-system rollout status daemonset/kured --timeout=120s
   else
     kubectl -n "$NAMESPACE" scale deployment/maint --replicas=2
@@ -69,14 +77,14 @@ stop_night() {
   # The last probes may take a second.
   sleep 2
   stop_recording
-  for name in "${targets[@]}"; do echo "figure $1.$name.down_seconds $(down_seconds "$name" "$NIGHT_START" "$end") s"; done
+  for name in "${targets[@]}"; do figure "$1.$name.down_seconds" "$(down_seconds "$name" "$NIGHT_START" "$end")" s; done
 }
 
 # check_volume PREFIX: the volume recovers, and has lost nothing.
 check_volume() {
   has_longhorn || return 0
   wait_for_volume notes >/dev/null
-  echo "figure $1.fewest_replicas $(fewest_replicas notes) replicas"
+  figure "$1.fewest_replicas" "$(fewest_replicas notes)" replicas
   assert_equal "$(volume_data notes hash 128)" "$VOLUME_HASH"
   acknowledged_blocks volume | volume_data notes verify >/dev/null
   delete_volume notes >/dev/null
@@ -88,7 +96,7 @@ healthy_night() {
   start_night "$1" "${2:-healthy}"
   wait_until 1500 night_is_over
   NIGHT_SECONDS=$((EPOCHSECONDS - NIGHT_START))
-  echo "figure $prefix.seconds $NIGHT_SECONDS s"
+  figure "$prefix.seconds" "$NIGHT_SECONDS" s
   # The last node's pods may still be starting.
   wait_until 120 kubectl -n night wait pods --all --for=condition=Ready --timeout=5s
   stop_night "$prefix"
@@ -98,7 +106,7 @@ healthy_night() {
   check_volume "$prefix"
 }
 
-# broken_night SIDE: the first node that reboots returns with a crashing etcd. Sets BROKEN_REBOOTS.
+# broken_night SIDE: the first node that reboots returns with a crashing etcd.
 broken_night() {
   local prefix node
   prefix=$(figure_prefix "$1").broken
@@ -109,8 +117,7 @@ broken_night() {
   start_night "$1" broken
   sleep "$BROKEN_NIGHT_SECONDS"
   stop_night "$prefix"
-  BROKEN_REBOOTS=$(reboots_since_start)
-  echo "figure $prefix.reboots $BROKEN_REBOOTS nodes"
+  figure "$prefix.reboots" "$(reboots_since_start)" nodes
   [[ -e $STATE/broken ]] || fail "no node was rebooted"
 }
 
