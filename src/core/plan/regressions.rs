@@ -47,7 +47,7 @@ fn find(run: &Run<'_>) -> Vec<Regression> {
 /// The regressions whose outlook is `least` or worse.
 fn compare(run: &Run<'_>, findings: &[Finding], least: SelfResolving) -> Vec<Regression> {
     let baseline: Vec<Finding> = run.status.baseline.iter().filter_map(finding_of).collect();
-    let found = gates::regressions(&baseline, started_at(&run.status), findings).into_iter();
+    let found = gates::regressions(run.input.settings, &baseline, started_at(&run.status), findings).into_iter();
     found
         .filter(|(_, part)| part.outlook.heals >= least)
         .map(|(gate, part)| Regression {

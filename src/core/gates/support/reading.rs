@@ -126,16 +126,17 @@ pub(crate) fn departure(node: &Node) -> Option<(&'static str, &'static str, Stri
 }
 
 /// Whether this field of this object was failing in the same way when the run started, even if it was overridden.
-/// Verify and settle only require that nothing got worse. Values are compared by their first word, so a change from
-/// unknown to broken counts as new, but a different age or error text does not.
+/// Verify and settle only require that nothing got worse.
 pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
-    let same = |old: &Evidence| {
-        old.object == evidence.object
-            && old.field == evidence.field
-            && first_word(&old.value) == first_word(&evidence.value)
-    };
+    let same = |old: &Evidence| is_same_failure(old, evidence);
     let Some(run) = input.run else { return false };
     run.baseline.iter().filter(|finding| finding.gate == gate).flat_map(|finding| &finding.evidence).any(same)
+}
+
+/// Values are compared by their first word, so a change from unknown to broken counts as new, but a different age or
+/// error text does not.
+pub(super) fn is_same_failure(old: &Evidence, now: &Evidence) -> bool {
+    old.object == now.object && old.field == now.field && first_word(&old.value) == first_word(&now.value)
 }
 
 fn first_word(value: &str) -> Option<&str> {

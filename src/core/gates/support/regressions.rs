@@ -1,10 +1,12 @@
 //! Compares the end of a run with its start. One rule covers all gates: a problem is a regression if the baseline does
-//! not have it, or has it with a count that was closer to the expected one.
+//! not have it, has it in another state, or has it with a count that was closer to the expected one.
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Finding, FindingPart, GateId, SelfResolving};
-use crate::gates::COMMON_REASONS;
+use super::reading::is_same_failure;
+use crate::api::{Evidence, Finding, FindingPart, GateId, Moment, SelfResolving};
+use crate::config::Settings;
+use crate::gates::{COMMON_REASONS, spec_of};
 
 /// Gates that are about maint and kured, not about the health of the cluster.
 const SKIPPED_GATES: [GateId; 2] = [GateId::Control, GateId::Kured];
@@ -12,29 +14,44 @@ const SKIPPED_GATES: [GateId; 2] = [GateId::Control, GateId::Kured];
 /// The problems of moment `settle` that are new or worse since the start of the run. A failed read is none, and neither
 /// is a problem that is known to resolve by itself.
 pub fn regressions<'a>(
+    settings: &Settings,
     baseline: &[Finding],
     started_at: Option<Timestamp>,
     findings: &'a [Finding],
 ) -> Vec<(GateId, &'a FindingPart)> {
-    let checked = findings.iter().filter(|finding| !SKIPPED_GATES.contains(&finding.gate));
-    let parts = checked.flat_map(|finding| finding.parts.iter().map(|part| (finding.gate, part)));
-    parts
-        .filter(|(_, part)| !COMMON_REASONS.contains(&part.reason) && part.outlook.heals != SelfResolving::Yes)
-        .filter(|(gate, part)| is_new(baseline.iter().filter(|old| old.gate == *gate), started_at, part))
-        .collect()
+    let mut found = Vec::new();
+    for finding in findings.iter().filter(|finding| !SKIPPED_GATES.contains(&finding.gate)) {
+        let before = baseline.iter().find(|old| old.gate == finding.gate);
+        let has_baseline = is_checked_at_start(finding.gate, settings);
+        let is_regression = |part: &&FindingPart| {
+            let is_recent = part.since.map(|since| Some(since) >= started_at);
+            !COMMON_REASONS.contains(&part.reason)
+                && part.outlook.heals != SelfResolving::Yes
+                && if has_baseline { is_new(before, finding, part, is_recent) } else { is_recent == Some(true) }
+        };
+        found.extend(finding.parts.iter().filter(is_regression).map(|part| (finding.gate, part)));
+    }
+    found
 }
 
-fn is_new<'a>(
-    mut before: impl Iterator<Item = &'a Finding> + Clone,
-    started_at: Option<Timestamp>,
-    part: &FindingPart,
-) -> bool {
-    let Some(now) = &part.evidence else { return before.all(|old| old.reason != part.reason) };
-    let mut evidence = before.clone().flat_map(|old| &old.evidence);
-    match evidence.find(|old| (&old.object, &old.field) == (&now.object, &now.field)) {
-        Some(old) => shortfall(old).zip(shortfall(now)).is_some_and(|(old, now)| now > old),
-        // The baseline may have omitted the problem, so only its age shows that it is new.
-        None if before.any(|old| old.evidence_left_out > 0) => part.since >= started_at && part.since.is_some(),
+fn is_checked_at_start(gate: GateId, settings: &Settings) -> bool {
+    match spec_of(gate) {
+        Some(spec) => spec.applies_at(Moment::Start, settings),
+        None => settings.custom_at(Moment::Start).any(|custom| custom.gate() == gate),
+    }
+}
+
+/// `is_recent` says whether the problem began during the run, if its age is known.
+fn is_new(before: Option<&Finding>, after: &Finding, part: &FindingPart, is_recent: Option<bool>) -> bool {
+    let Some(before) = before else { return true };
+    let Some(now) = &part.evidence else { return before.reason != part.reason };
+    let total = |finding: &Finding| finding.evidence.len() + finding.evidence_left_out;
+    match before.evidence.iter().find(|old| (&old.object, &old.field) == (&now.object, &now.field)) {
+        Some(old) => shortfall(old).zip(shortfall(now)).map_or(!is_same_failure(old, now), |(old, now)| now > old),
+        // The baseline may have omitted the problem. Without an age, it must have had as many of that kind.
+        None if before.evidence_left_out > 0 => {
+            is_recent.unwrap_or(before.reason != part.reason || total(after) > total(before))
+        }
         None => true,
     }
 }
@@ -48,7 +65,7 @@ fn shortfall(evidence: &Evidence) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::{Moment, Reason, Status};
+    use crate::api::{Reason, Status};
     use crate::gates::Draft;
     use crate::gates::testing::{Case, now};
 
@@ -69,7 +86,7 @@ mod tests {
     fn found(gate: GateId, reason: Reason, before: &[Volume], after: &[Volume]) -> Vec<String> {
         let baseline = [finding(gate, reason, Moment::Start, before)];
         let findings = [finding(gate, reason, Moment::Settle, after)];
-        let found = regressions(&baseline, Some(crate::api::after(now(), -300)), &findings);
+        let found = regressions(&Settings::default(), &baseline, Some(crate::api::after(now(), -300)), &findings);
         found.into_iter().map(|(_, part)| part.message.clone()).collect()
     }
 
@@ -105,5 +122,44 @@ mod tests {
         for (gate, reason, expected) in rows {
             assert_eq!(found(gate, reason, &[], &[("a".to_owned(), 0, 60)]).len(), expected, "{reason}");
         }
+    }
+
+    /// How many of these problems, without ages, are regressions.
+    fn count_new(settings: &Settings, gate: GateId, before: &[Evidence], after: &[Evidence]) -> usize {
+        let finding = |moment, problems: &[Evidence]| {
+            let case = Case { moment, ..Case::default() };
+            let input = case.input();
+            let mut draft = Draft::new(gate, &input);
+            for evidence in problems {
+                draft.warn(Reason::LonghornDetachedIncomplete, "", evidence.clone());
+            }
+            draft.finish("")
+        };
+        let (baseline, findings) = ([finding(Moment::Start, before)], [finding(Moment::Settle, after)]);
+        regressions(settings, &baseline, Some(now()), &findings).len()
+    }
+
+    fn state(object: usize, value: &str) -> Evidence {
+        Evidence::new(object.to_string(), "status.robustness", value, "healthy")
+    }
+
+    #[test]
+    fn problems_without_counts_or_ages_are_compared_too() {
+        let degraded = |volumes: usize| (0..volumes).map(|object| state(object, "degraded")).collect::<Vec<_>>();
+        let new = |before: &[Evidence], after: &[Evidence]| {
+            count_new(&Settings::default(), GateId::LonghornVolumes, before, after)
+        };
+        assert_eq!(new(&degraded(1), &[state(0, "faulted")]), 1);
+        assert_eq!(new(&degraded(1), &[state(0, "degraded for 5m")]), 0);
+        assert_eq!(new(&degraded(30), &degraded(30)), 0);
+        assert!(new(&degraded(30), &degraded(31)) > 0);
+    }
+
+    #[test]
+    fn gate_that_did_not_run_at_the_start_has_no_baseline() {
+        let mut settings = Settings::default();
+        assert_eq!(count_new(&settings, GateId::Gitops, &[], &[state(0, "suspended")]), 1);
+        settings.gitops.moments = vec![Moment::Settle];
+        assert_eq!(count_new(&settings, GateId::Gitops, &[], &[state(0, "suspended")]), 0);
     }
 }
