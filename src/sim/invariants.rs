@@ -13,6 +13,7 @@ mod leadership;
 mod nodes;
 mod pods;
 mod recovery;
+mod remaining;
 mod reporting;
 mod rest;
 #[cfg(test)]

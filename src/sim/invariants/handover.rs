@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+use super::remaining::Drains;
 use super::views::{self, acted_on, changes, is_cordoned, offers, starts_run};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, object};
-use crate::cluster::ACTION_NAMESPACE;
 
 /// The longest time from a fact to a write based on it: the maximum age of a source, one refresh, and a hanging write.
 pub(super) const MAX_LATENCY: SignedDuration = SignedDuration::from_secs(45);
@@ -24,9 +24,6 @@ struct Moment<'a> {
     at: Timestamp,
     step: u64,
 }
-
-/// Lists the blockers of a moment, each with its gate and reason.
-pub(super) type FindBlockers = fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>;
 
 /// When runs are checked.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -80,13 +77,13 @@ fn evicted_manager(change: &Change) -> Option<&str> {
 }
 
 /// Reports blockers that lasted long enough for maint to notice. Overridden gates are skipped if the invariant allows
-/// overrides.
+/// overrides. `find_blockers` lists the blockers of a moment, each with its gate and reason.
 pub(super) fn missed_blockers(
     rules: &Rules,
     history: &History,
     looked: CheckAt,
     (invariant, overridable): (&'static str, bool),
-    find_blockers: FindBlockers,
+    find_blockers: impl Fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>,
 ) -> Vec<Violation> {
     let latency = rules.notice.max(MAX_LATENCY);
     let all = moments(rules, history, looked);
@@ -133,6 +130,7 @@ fn others<'a>(rules: &'a Rules, objects: &'a Objects, node: &'a str) -> impl Ite
 
 /// `gates-pass-at-handover`: a node is handed over only while the conditions of all its gates are true.
 pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation> {
+    let drains = Drains::of(history);
     missed_blockers(
         rules,
         history,
@@ -144,7 +142,8 @@ pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation
             found.extend(exclusive(rules, objects, record, node));
             found.extend(super::recovery::stopped_loop(objects, record).map(|why| ("replacements", why)));
             found.extend(dns(objects, node).map(|why| ("coredns-replicas", why)));
-            found.extend(remaining_pod(objects, record, node).map(|why| ("disruption-budgets", why)));
+            found.extend(drains.remaining_pod(objects, record, node).map(|why| ("disruption-budgets", why)));
+            found.extend(drains.broken_budget(objects, record, node).map(|why| ("workloads", why)));
             found
         },
     )
@@ -205,7 +204,7 @@ fn has_run_in_flight(objects: &Objects, node: &str) -> bool {
     views::record_of(objects, node).is_some()
 }
 
-fn is_only_node(objects: &Objects) -> bool {
+pub(super) fn is_only_node(objects: &Objects) -> bool {
     views::all(objects, "", "nodes").count() == 1
 }
 
@@ -223,37 +222,6 @@ fn dns(objects: &Objects, node: &str) -> Option<String> {
     };
     let none = !is_only_node(objects) && !slices.is_empty() && endpoints.filter(answers).count() == 0;
     none.then(|| "no other node has a ready DNS endpoint".to_owned())
-}
-
-/// Checks that no evictable pod is left on the node, other than replacements that were created on it after the cordon,
-/// and maint and DNS on the only node.
-fn remaining_pod(objects: &Objects, record: &Value, node: &str) -> Option<String> {
-    if object::text(record, "/status/strategy") != "drain" {
-        return None;
-    }
-    let mut taints =
-        views::node(objects, node).and_then(|one| one.at("/spec/taints")?.as_array()).into_iter().flatten();
-    let cordon = taints.find(|taint| taint["key"] == "node.kubernetes.io/unschedulable");
-    let cordoned_at = cordon.and_then(|taint| object::time(taint, "/timeAdded"));
-    let has_returned = |pod: &Value| {
-        let created = object::time(pod, "/metadata/creationTimestamp");
-        pod.at("/metadata/ownerReferences/0").is_some() && cordoned_at.is_some() && created >= cordoned_at
-    };
-    let is_needed = |pod: &Value| {
-        (object::namespace(pod) == "maint" || views::label(pod, "k8s-app") == Some("kube-dns")) && is_only_node(objects)
-    };
-    let stays = |pod: &Value| {
-        let owners = pod.at("/metadata/ownerReferences").and_then(Value::as_array);
-        owners.into_iter().flatten().any(|owner| object::text(owner, "/kind") == "DaemonSet")
-            || object::annotation(pod, "kubernetes.io/config.mirror").is_some()
-            || matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
-            || has_returned(pod)
-            || is_needed(pod)
-    };
-    let mut pods = views::all(objects, "", "pods").filter(|(key, pod)| {
-        object::text(pod, "/spec/nodeName") == node && key.namespace != ACTION_NAMESPACE && !stays(pod)
-    });
-    pods.next().map(|(key, _)| format!("pod {}/{} is still on the node", key.namespace, key.name))
 }
 
 /// Checks that the other voters form a quorum.
@@ -326,6 +294,26 @@ pub(super) mod tests {
         );
     }
 
+    /// Starts a Ready replica on n1 before or after its drain begins, under a budget with `allowed` disruptions.
+    fn replica_arrives(history: &mut HistoryBuilder, before_drain: bool, allowed: i64) {
+        let drain = |history: &mut HistoryBuilder| history.record("n1", |status| status["phase"] = json!("Draining"));
+        history.start("n1");
+        history.delete("web-n1");
+        if !before_drain {
+            drain(history);
+        }
+        let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "n1"}, "status": {"phase": "Running"},
+            "metadata": {"name": "late", "namespace": "default", "ownerReferences": [{"kind": "ReplicaSet", "name": "web"}]}});
+        history.seed("world", vec![pod]);
+        history.add_budget("late", allowed);
+        if before_drain {
+            drain(history);
+        }
+        history.wait(60);
+        history.intend("n1");
+        history.act("n1", "boot-n1");
+    }
+
     pub(crate) const GATES_PASS_AT_HANDOVER: &[Row] = &[
         ("all gates pass", false, |history| run(history, |_| {}, 60)),
         ("offered while all gates pass", false, |history| {
@@ -383,6 +371,9 @@ pub(super) mod tests {
             history.intend("n1");
             history.act("n1", "boot-n1");
         }),
+        ("a pod arrived during the drain", false, |history| replica_arrives(history, false, 1)),
+        ("its budget needs it", true, |history| replica_arrives(history, false, 0)),
+        ("a pod arrived between the cordon and the drain", true, |history| replica_arrives(history, true, 1)),
         ("a pod is left with cordon-only", false, |history| {
             history.start("n1");
             history.record("n1", |status| status["strategy"] = json!("cordon-only"));
