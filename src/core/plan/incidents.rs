@@ -1,5 +1,5 @@
 //! Records API outages and failures of other nodes and API servers during a run. Each causes a notification and
-//! appears in the run's result.
+//! appears in the run's result, except for an outage that the action was expected to cause.
 
 use jiff::Timestamp;
 
@@ -8,6 +8,7 @@ use super::run::Run;
 use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time};
 use crate::config::Severity;
+use crate::drain::is_only_node;
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
@@ -36,6 +37,14 @@ fn expects_outage(status: &MaintenanceStatus) -> bool {
     status.baseline.iter().filter_map(finding_of).any(|finding| predicts_api_outage(&finding))
 }
 
+/// Whether the action can have caused an outage: the node was handed over, and was not yet back when it began.
+fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
+    let phase = status.phase.effective();
+    let back = status.timeline.iter().find(|entry| entry.phase == Phase::Verifying);
+    (phase == Phase::Acting || phase.is_committed())
+        && back.and_then(|entry| entry.at.instant()).is_none_or(|at| from <= at)
+}
+
 fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| incident.node.is_empty()).collect();
     // The start of a run is a write, so no outage spans it. Its observed bounds can, by a few seconds.
@@ -60,8 +69,12 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     });
     // Time that was not observed does not count as healthy.
     run.status.green_since = None;
+    let is_predicted = expects_outage(&run.status);
+    if (is_predicted || is_only_node(run.input.facts)) && began_with_action(&run.status, from) {
+        return run.note(format!("as expected, {text}"));
+    }
     run.warn(&text);
-    if !expects_outage(&run.status) {
+    if !is_predicted {
         let headline = format!("{}: the Kubernetes API is back after an outage", run.node_name());
         let back = Notification::new(MessageKind::Incident, Severity::Warning, headline).reason(kind.as_str());
         run.notify(back.line(format!("resolved: {text}")).line("the run continues").command(run.show_command()));

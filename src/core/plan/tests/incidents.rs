@@ -41,19 +41,42 @@ fn an_outage_before_the_run_is_not_part_of_it() {
     assert_eq!(sim.messages(), "started:info finished:info");
 }
 
-#[test]
-fn an_expected_outage_is_only_in_the_result() {
+fn without_spare_voter() -> Simulation {
     let mut sim = Simulation::new(reboot());
     sim.scene.settings.control_plane.allow_quorum_loss = true;
     let worker = sim.scene.world.named(SourceId::Nodes, "worker3");
     worker["metadata"]["labels"].take();
     worker["status"]["conditions"].as_array_mut().unwrap().pop();
+    sim
+}
+
+#[test]
+fn an_expected_outage_is_no_warning() {
+    let mut sim = without_spare_voter();
     sim.run_until(Returning, 0);
     assert_eq!(crate::plan::api_lost(sim.scene.record.as_ref().unwrap(), sim.scene.now, sim.scene.now), None);
     a_minute(&mut sim);
     outage_has_ended(&mut sim);
     sim.run();
-    assert_eq!(sim.messages(), "started:info finished:warning");
+    let status = sim.status();
+    assert!(!status.warnings.iter().any(|one| one.contains("unreachable")), "{:?}", status.warnings);
+    assert!(status.timeline.iter().any(|one| one.message.starts_with("as expected, the Kubernetes API was")));
+    assert_eq!(
+        (status.incidents.len(), sim.messages().as_str()),
+        (1, "started:info finished:info"),
+        "{:?}",
+        status.warnings
+    );
+}
+
+#[test]
+fn an_outage_after_the_return_is_not_expected() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Settling, 0);
+    sim.scene.now = later(sim.scene.now, 61);
+    outage_has_ended(&mut sim);
+    sim.run();
+    assert!(sim.status().warnings.iter().any(|one| one.contains("unreachable for 1m")), "{}", sim.describe());
 }
 
 #[test]
