@@ -6,8 +6,8 @@ use super::operator::Operator;
 use super::view::PodEntry;
 use crate::facts::{PodDisruptionBudget, UnhealthyPolicy};
 
-pub(super) use summary::summaries;
 pub use summary::{BudgetSummary, BudgetVerdict};
+pub(super) use summary::{count_disruptions, exceeded_limit, is_static, summaries};
 
 /// The API server refuses evictions if `status.disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
 const MAX_DISRUPTED_PODS: usize = 2000;

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::budgets::{BudgetSummary, BudgetVerdict, Refusal, summaries};
+use super::budgets::{BudgetSummary, BudgetVerdict, Refusal, is_static, summaries};
 use super::view::{DrainView, PodEntry};
 use super::wait::WaitReason;
 use crate::api::GateId;
@@ -43,9 +43,8 @@ pub(super) fn find(view: &DrainView<'_>, waiting: &[(&PodEntry<'_>, &WaitReason)
     waiting.iter().filter_map(dead_end).collect()
 }
 
-/// An operator can close its budget for a while, as Elastic's does while shards move.
 fn has_permanent_budget(entry: &PodEntry<'_>, summaries: &[BudgetSummary]) -> bool {
-    let mut budgets = entry.budgets.iter().filter(|budget| budget.owners.is_empty() && entry.operator.is_none());
+    let mut budgets = entry.budgets.iter().filter(|budget| is_static(budget, entry));
     budgets.any(|budget| {
         summaries.iter().any(|one| {
             one.verdict == BudgetVerdict::Permanent

@@ -66,6 +66,10 @@ fn is_same_workload(one: &Pod, other: &Pod) -> bool {
         && (one.controller == other.controller || one.deployment().is_some_and(|name| other.deployment() == Some(name)))
 }
 
+fn workload_name(pod: &Pod) -> Option<&str> {
+    pod.deployment().or_else(|| pod.controller.as_ref().map(|owner| owner.name.as_str()))
+}
+
 /// Whether a replacement could become Ready while this pod runs. It could not mount a volume that this pod holds.
 pub(super) fn is_replaceable(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
     entry.guarded && !entry.pinned && !volumes_of(entry.pod, view.facts).any(|volume| volume.exclusive)
@@ -78,6 +82,24 @@ fn elsewhere<'p>(view: &DrainView<'_>, pod: &Pod, pods: impl Iterator<Item = &'p
         other.node_name.as_deref() != Some(view.node) && is_active(other) && is_same_workload(pod, other)
     })
     .collect()
+}
+
+fn total_loss(workload: &str, replicas: i64) -> String {
+    format!("the reboot would stop all {replicas} replicas of {workload}")
+}
+
+/// Before a drain: describes the pod's workload if all its replicas are on the node and can return to it. The guard
+/// would then wait in vain for one on another node.
+pub(super) fn predicted_loss(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
+    let pod = entry.pod;
+    let desired = view.workloads.replicas(pod).filter(|desired| *desired > 1 && is_replaceable(view, entry))?;
+    let here = || view.to_evict().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
+    let all_return = here().all(|other| other.returns.is_some())
+        && i64::try_from(here().count()).is_ok_and(|count| count >= desired);
+    // During a rollout, another ReplicaSet can have a pod elsewhere.
+    let others = || elsewhere(view, pod, view.facts.other_pods.good().chain(view.facts.target_pods.good()));
+    let name = workload_name(pod)?;
+    (all_return && !others().iter().any(|other| other.is_ready())).then(|| total_loss(name, desired))
 }
 
 /// Returns the wait if the pod is the last Ready replica of its workload.
@@ -96,7 +118,7 @@ pub(super) fn wait(
     if !is_replaceable(view, entry) || view.entries.iter().rfind(stays)?.pod.metadata != pod.metadata {
         return None;
     }
-    let name = pod.deployment().or_else(|| pod.controller.as_ref().map(|owner| owner.name.as_str()))?;
+    let name = workload_name(pod)?;
     let wait = |why: String| Some(WaitReason::LastReplica { workload: name.to_owned(), why, is_hopeless: false });
     if !view.workloads.has_replica_sets() {
         return wait("cannot read ReplicaSets".to_owned());
@@ -114,7 +136,7 @@ pub(super) fn wait(
         // A replacement on this node serves until the reboot.
         others.extend(returned);
     } else if others.is_empty() && i64::try_from(returned.count()).is_ok_and(|count| count >= desired) {
-        return None;
+        return Some(WaitReason::Returned { why: total_loss(name, desired), is_lasting: true });
     }
     // An earlier drain may be evicting the replicas on its cordoned node.
     let is_drained = |other: &Pod| {

@@ -5,8 +5,9 @@
 
 use jiff::Timestamp;
 
-use super::budgets::{EvictionCheck, check_eviction};
+use super::budgets::{EvictionCheck, check_eviction, count_disruptions, exceeded_limit, is_static};
 use super::eviction::EvictionQueue;
+use super::guard;
 use super::operator::Operator;
 use super::pinning::volumes_of;
 use super::view::{DrainView, PodEntry};
@@ -68,16 +69,16 @@ pub fn cordon_cutoff(facts: &Facts, node: &str) -> Option<Timestamp> {
     Some(after(taint.added?, -1))
 }
 
-/// The cutoff of a drain that begins now: no pod on the node was created after it, and every later pod was created after
-/// the cordon. It does not depend on maint's clock.
+/// The cutoff of a drain that begins now: no pod on the node arrived after it, and every later pod arrives after the
+/// cordon. It does not depend on maint's clock.
 pub fn cutoff(view: &DrainView<'_>) -> Option<Timestamp> {
-    let newest = view.entries.iter().filter_map(|entry| entry.pod.metadata.created).max();
+    let newest = view.entries.iter().filter_map(|entry| entry.pod.arrived()).max();
     newest.max(cordon_cutoff(view.facts, view.node))
 }
 
-/// Whether a controller created the pod after the cutoff. A pod without a controller would be lost, so it never counts.
+/// Whether the pod arrived on the node after the cutoff. A pod without a controller would be lost, so it never counts.
 pub(super) fn has_returned(pod: &Pod, cutoff: Option<Timestamp>) -> bool {
-    pod.controller.is_some() && pod.metadata.created.zip(cutoff).is_some_and(|(created, cutoff)| created > cutoff)
+    pod.controller.is_some() && pod.arrived().zip(cutoff).is_some_and(|(arrived, cutoff)| arrived > cutoff)
 }
 
 /// Why a budget does not let the node go down with a pod that is left running.
@@ -85,7 +86,7 @@ pub(super) fn has_returned(pod: &Pod, cutoff: Option<Timestamp>) -> bool {
 pub struct BudgetConflict {
     /// An explanation that follows the pod's name.
     pub why: String,
-    /// The conflict remains even when all pods of the budget are healthy.
+    /// The conflict remains even when all pods of the budget are healthy, and no operator changes the budget.
     pub is_lasting: bool,
 }
 
@@ -97,15 +98,17 @@ pub fn budget_conflict(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<Bud
         EvictionCheck::UsesBudget => None,
         EvictionCheck::Refused(why) => Some(why),
     };
-    if let Some(why) = exceeds_budget(entry, together().count()) {
-        return Some(BudgetConflict { why: format!("cannot go down with the node: {why}"), is_lasting: true });
+    if let Some(why) = exceeds_budget(view, entry, &together().collect::<Vec<_>>()) {
+        let is_lasting = entry.budgets.iter().all(|budget| is_static(budget, entry));
+        return Some(BudgetConflict { why: format!("cannot go down with the node: {why}"), is_lasting });
     }
     let why = if let Some(refusal) = refusal {
         format!("{}: {}", refusal.summary(), refusal.detail())
     } else {
         let budget = entry.budgets.first()?;
-        let needed = together().filter(|other| check_eviction(other) == EvictionCheck::UsesBudget).count();
-        if i64::try_from(needed).is_ok_and(|needed| needed <= budget.disruptions_allowed) {
+        let healthy: Vec<_> = together().filter(|other| check_eviction(other) == EvictionCheck::UsesBudget).collect();
+        let needed = count_disruptions(&healthy);
+        if needed <= budget.disruptions_allowed {
             return None;
         }
         format!("is blocked by budget {}: it does not allow {needed} disruptions now", budget.metadata.full_name())
@@ -119,14 +122,11 @@ fn peers<'v, 'a>(view: &'v DrainView<'a>, entry: &'v PodEntry<'_>) -> impl Itera
     view.entries.iter().filter(move |other| other.queue == *queue && !other.pod.is_terminating())
 }
 
-/// Describes the pod's budget if it never allows so many of its pods to be down.
-fn exceeds_budget(entry: &PodEntry<'_>, down: usize) -> Option<String> {
-    let budget = entry.budgets.first().filter(|budget| budget.is_observed())?;
-    let limit = (budget.expected_pods - budget.desired_healthy).max(0);
-    i64::try_from(down).is_ok_and(|down| down > limit).then(|| {
-        let (name, limit, down) = (budget.metadata.full_name(), count(limit, "disruption"), count(down, "pod"));
-        format!("budget {name} allows {limit}, and the reboot would stop {down}")
-    })
+/// Describes the pod's budget if it does not allow these pods to be down, even when all its others are healthy.
+fn exceeds_budget(view: &DrainView<'_>, entry: &PodEntry<'_>, down: &[&PodEntry<'_>]) -> Option<String> {
+    let budget = entry.budgets.first()?;
+    let (limit, down) = (count(exceeded_limit(view, budget, down)?, "disruption"), count(down.len(), "pod"));
+    Some(format!("budget {} allows {limit}, and the reboot would stop {down}", budget.metadata.full_name()))
 }
 
 /// Describes the pod's StatefulSet if it has no budget and several of its pods would be down together.
@@ -154,11 +154,13 @@ fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<
 /// not known in advance, but it favors an emptied node.
 pub(super) fn predicted_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
     entry.returns?;
-    let down = peers(view, entry).filter(|other| other.returns.is_some() || other.pinned).count();
+    let down: Vec<_> = peers(view, entry).filter(|other| other.returns.is_some() || other.pinned).collect();
     // Pinned pods are down in any case, and a single pod needs only its own eviction. Both have their own checks.
-    let is_crowded = !entry.pinned && down > 1;
-    let crowding = || exceeds_budget(entry, down).or_else(|| exceeds_stateful_set(view, entry, down));
-    holds_instance_manager(view, entry).or_else(|| is_crowded.then(crowding).flatten())
+    let is_crowded = !entry.pinned && down.len() > 1;
+    let crowding = || exceeds_budget(view, entry, &down).or_else(|| exceeds_stateful_set(view, entry, down.len()));
+    holds_instance_manager(view, entry)
+        .or_else(|| is_crowded.then(crowding).flatten())
+        .or_else(|| guard::predicted_loss(view, entry))
 }
 
 /// During a drain: why the run cannot finish with this pod that has returned, other than because of its budget.

@@ -86,7 +86,7 @@ pub struct PodEntry<'a> {
 }
 
 impl PodEntry<'_> {
-    /// Whether the pod was created on the node after the drain began, and stays.
+    /// Whether the pod arrived on the node after the drain began, and stays.
     pub const fn has_returned(&self) -> bool {
         matches!(self.disposition, Disposition::Stays(StayReason::Returned))
     }
@@ -365,7 +365,7 @@ impl<'a> DrainView<'a> {
         is_only_node(self.facts)
     }
 
-    /// Returns the pods that were created on the node after the drain began, and stay.
+    /// Returns the pods that arrived on the node after the drain began, and stay.
     pub fn returned(&self) -> impl Iterator<Item = &PodEntry<'a>> {
         self.entries.iter().filter(|entry| entry.has_returned())
     }

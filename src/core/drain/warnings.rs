@@ -205,7 +205,8 @@ fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
             let remedy = scale_up_remedy(pod).filter(|_| first.scalable).unwrap_or_default();
             found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
         } else if count >= replicas && replicas > 1 {
-            if view.to_evict().any(|entry| entry.pod.controller == pod.controller && is_replaceable(view, entry)) {
+            let is_kept = |entry: &PodEntry<'_>| entry.returns.is_none() && is_replaceable(view, entry);
+            if view.to_evict().any(|entry| entry.pod.controller == pod.controller && is_kept(entry)) {
                 continue;
             }
             let message = format!("has all {replicas} replicas on this node");

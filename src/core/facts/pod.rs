@@ -3,6 +3,8 @@
 mod diagnosis;
 mod placement;
 
+use jiff::Timestamp;
+
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, OwnerReference, PodRequirements, TriState};
 use crate::api::{SourceId, names};
@@ -24,6 +26,8 @@ pub struct Pod {
     pub phase: String,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
+    /// `status.startTime`, when the kubelet first saw the pod.
+    pub started: Option<Timestamp>,
     /// The controlling `ownerReference`; none for a bare pod.
     pub controller: Option<OwnerReference>,
     /// The sum of `status.containerStatuses[].restartCount`.
@@ -144,6 +148,14 @@ impl Pod {
         self.conditions.iter().find(is_unschedulable).filter(|_| waits).map(|one| one.message.as_str())
     }
 
+    /// When the pod came to its node, which can be long after its creation. A restarted kubelet can rewrite the time of
+    /// a condition, but it keeps the start time.
+    pub fn arrived(&self) -> Option<Timestamp> {
+        let scheduled = self.conditions.iter().find(|one| one.kind == "PodScheduled" && one.status == TriState::True);
+        let bound = scheduled.and_then(|one| one.last_transition).map(|at| at.min(self.started.unwrap_or(at)));
+        self.metadata.created.max(bound)
+    }
+
     /// Describes why the pod is not Ready.
     pub fn not_ready_reason(&self) -> String {
         if let Some(message) = self.unschedulable() {
@@ -218,6 +230,7 @@ impl Source for Pod {
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
             phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
             conditions: Condition::list(&status)?,
+            started: status.optional_time("startTime")?,
             controller: OwnerReference::list(&metadata)?.into_iter().find(|owner| owner.controller),
             restarts: restarts(&status)?,
             ips: ips(&status)?,

@@ -20,8 +20,8 @@
 //! Source of truth: the target's pods, their owners, `apps/v1` DaemonSets, and the state stored in the Maintenance at
 //! the start.
 //!
-//! When unknown: the target's pods cannot be read, or one is malformed. An unreadable source that only a warning
-//! depends on causes a warning.
+//! When unknown: the target's pods or their controllers cannot be read, or one is malformed. An unreadable source that
+//! only a warning depends on causes a warning.
 //!
 //! Runbooks: `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
 //! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
@@ -60,6 +60,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::WebhookEndpoints,
         SourceId::OtherPods,
         SourceId::StatefulSets,
+        SourceId::ReplicaSets,
     ],
     reasons: &[
         Reason::PodWithoutController,
@@ -100,6 +101,7 @@ const AT_START_ONLY: &[SourceId] = &[
     SourceId::WebhookEndpoints,
     SourceId::OtherPods,
     SourceId::StatefulSets,
+    SourceId::ReplicaSets,
 ];
 
 /// Maximum number of DaemonSets recorded at the start.

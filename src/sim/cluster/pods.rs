@@ -57,8 +57,14 @@ fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -
     })
 }
 
-/// Binds every pending pod. Prefers the node with the fewest pods of the same owner, then the fewest pods, then the
-/// first by name.
+/// Checks preferred node affinity, which is modeled only as one term that names one node.
+fn prefers(pod: &Value, node: &str) -> bool {
+    let terms = pod.at("/spec/affinity/nodeAffinity/preferredDuringSchedulingIgnoredDuringExecution");
+    terms.is_some_and(|terms| terms[0]["preference"]["matchFields"][0]["values"][0] == node)
+}
+
+/// Binds every pending pod. Chooses the node that it prefers, then the one with the fewest pods of the same owner, then
+/// the fewest pods, then the first by name.
 pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
     let owner = |pod: &Value| {
         let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
@@ -88,7 +94,7 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
         let weight = |node: &&&Value| {
             let name = object::name(node).to_owned();
             let same = owner.clone().and_then(|owner| per_owner.get(&(name.clone(), owner)).copied()).unwrap_or(0);
-            (same, total.get(&name).copied().unwrap_or(0), name)
+            (!prefers(pod, &name), same, total.get(&name).copied().unwrap_or(0), name)
         };
         let (key, mut new) = (ObjectKey::pod(object::namespace(pod), object::name(pod)), Value::clone(pod));
         let fits = |node: &&&Value| {

@@ -82,7 +82,7 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
         (BudgetVerdict::Free, "no pod on this node counts against it".to_owned(), String::new())
     } else {
         let expected = budget.expected_pods - count_leftovers(view, budget);
-        pinned_verdict(budget, entries, expected).unwrap_or_else(|| evaluate(budget, entries, operator, expected))
+        pinned_verdict(view, budget, entries).unwrap_or_else(|| evaluate(budget, entries, operator, expected))
     };
     let rounds = match verdict {
         BudgetVerdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
@@ -119,17 +119,37 @@ fn count_leftovers(view: &DrainView<'_>, budget: &PodDisruptionBudget) -> i64 {
     i64::try_from(names.len()).unwrap_or_default()
 }
 
+/// Whether only a user changes the budget. An operator can close its own for a while, as Elastic's does while shards move.
+pub(in crate::drain) fn is_static(budget: &PodDisruptionBudget, entry: &PodEntry<'_>) -> bool {
+    budget.owners.is_empty() && entry.operator.is_none()
+}
+
+/// The disruptions that pods of one node use when they are down together. Its OSDs use one, because Rook removes the
+/// budget from a failure domain once its first OSD is down.
+pub(in crate::drain) fn count_disruptions(down: &[&PodEntry<'_>]) -> i64 {
+    let osds = down.iter().filter(|entry| Operator::is_osd(entry.pod)).count();
+    i64::try_from(down.len() - osds.saturating_sub(1)).unwrap_or(i64::MAX)
+}
+
+/// Returns the disruptions that the budget allows when all its pods are healthy, if these pods need more.
+pub(in crate::drain) fn exceeded_limit(
+    view: &DrainView<'_>,
+    budget: &PodDisruptionBudget,
+    down: &[&PodEntry<'_>],
+) -> Option<i64> {
+    let limit = (budget.expected_pods - count_leftovers(view, budget) - budget.desired_healthy).max(0);
+    (budget.is_observed() && count_disruptions(down) > limit).then_some(limit)
+}
+
 /// A pinned pod uses up its disruption until the node is uncordoned, so the budget must allow all of them at once.
 fn pinned_verdict(
+    view: &DrainView<'_>,
     budget: &PodDisruptionBudget,
     entries: &[&PodEntry<'_>],
-    expected: i64,
 ) -> Option<(BudgetVerdict, String, String)> {
-    // Rook removes the budget from a failure domain once its first OSD is down.
-    let pinned: Vec<&PodEntry<'_>> =
-        entries.iter().copied().filter(|entry| entry.pinned && !Operator::is_osd(entry.pod)).collect();
-    let (number, limit) = (i64::try_from(pinned.len()).ok()?, expected - budget.desired_healthy);
-    (budget.is_observed() && (1..number).contains(&limit) && count_budgeted(&pinned) > 0).then(|| {
+    let pinned: Vec<&PodEntry<'_>> = entries.iter().copied().filter(|entry| entry.pinned).collect();
+    let (number, limit) = (pinned.len(), exceeded_limit(view, budget, &pinned)?);
+    (limit > 0 && count_budgeted(&pinned) > 0).then(|| {
         let names: Vec<&str> = pinned.iter().map(|entry| entry.pod.metadata.name.as_str()).collect();
         let why = format!(
             "it allows {}, but {number} of its pods can run only on this node ({})",

@@ -1,6 +1,7 @@
 //! Checks the pods that still run on the node when it goes down, although `kubectl drain` would evict them.
 
 use super::super::support::listing::read_built_in;
+use super::super::support::reading::require_readable;
 use super::super::{Draft, GateInput};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::drain::{Disposition, DrainPlan, DrainView, ReturnCause, StayReason, budget_conflict};
@@ -9,6 +10,7 @@ pub(super) fn check_start<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, v
     if view.to_evict().any(|entry| entry.returns.is_some() && !entry.pod.placement.claims.is_empty()) {
         read_built_in(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
     }
+    read_replica_sets(draft, input, view);
     for entry in &view.entries {
         let metadata = &entry.pod.metadata;
         let name = metadata.full_name();
@@ -33,6 +35,24 @@ pub(super) fn check_start<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, v
             Some(pod) => draft.block(pod.reason, format!("pod {name} {}; {}", pod.why, pod.remedy), evidence),
             None => draft.warn(Reason::PodReturnsToNode, format!("pod {name} {cause}; it is evicted once"), evidence),
         }
+    }
+}
+
+/// A ReplicaSet shows whether its template sets `nodeName`, and whether all its replicas are on the node. A dump may lack
+/// ReplicaSets unless several pods of one can return.
+fn read_replica_sets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
+    let sets = &input.facts.replica_sets;
+    let replicas = || view.to_evict().filter(|entry| entry.pod.is_controlled_by("ReplicaSet"));
+    if replicas().next().is_none() {
+        return;
+    }
+    let returning = || replicas().filter(|entry| entry.guarded && entry.returns == Some(ReturnCause::Toleration));
+    let is_crowded =
+        returning().any(|one| returning().filter(|other| other.pod.controller == one.pod.controller).count() > 1);
+    if is_crowded || sets.known().is_some() {
+        read_built_in(draft, SourceId::ReplicaSets, sets);
+    } else {
+        require_readable(draft, SourceId::ReplicaSets, sets);
     }
 }
 

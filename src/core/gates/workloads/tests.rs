@@ -359,6 +359,21 @@ fn pods_that_return_to_the_node() {
         world.of(SourceId::TargetPods).push(second);
         world.of(SourceId::PodDisruptionBudgets).push(budget("web", desired, 3, 3));
     }
+    fn all_here(world: &mut World) {
+        two(world, 0);
+        world.of(SourceId::PodDisruptionBudgets).clear();
+        world
+            .of(SourceId::ReplicaSets)
+            .push(json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
+            "spec": {"replicas": 2}, "status": {}}));
+    }
+    fn forbidden(case: &mut Case) {
+        case.facts.replica_sets =
+            Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: case.now };
+    }
+    fn not_asked(case: &mut Case) {
+        case.facts.replica_sets = Observation::NotAsked;
+    }
     fn returned(world: &mut World, healthy: i64) {
         world.named(SourceId::TargetPods, "web-a")["metadata"]["creationTimestamp"] = json!(ago(10));
         world.of(SourceId::PodDisruptionBudgets).push(budget("web", 2, healthy, 3));
@@ -372,6 +387,7 @@ fn pods_that_return_to_the_node() {
         case.moment = Moment::Handover;
         case.run = Some(RunContext { drain_cutoff: Some(crate::api::after(now(), -60)), ..RunContext::default() });
     }
+    assert!(GATE.reads_at(Moment::Start).any(|source| source == SourceId::ReplicaSets));
     check(&[
         ("a toleration", tolerant, start, Warn, Returns, "shop/web-a tolerates the cordon"),
         ("nodeName", bound, start, Warn, Returns, "its template sets nodeName"),
@@ -385,6 +401,9 @@ fn pods_that_return_to_the_node() {
             Returns,
             "allows 1 disruption, and the reboot would stop 2 pods",
         ),
+        ("all replicas", all_here, start, Block, Returns, "would stop all 2 replicas of web-1; change its tolerations"),
+        ("their number is not known", all_here, not_asked, Status::Unknown, Reason::NotAsked, "replica-sets"),
+        ("the template is unreadable", bound, forbidden, Status::Unknown, Reason::ObservationFailed, "replica-sets"),
         ("it has returned", |w| returned(w, 3), drained, Warn, Returns, "is not evicted"),
         (
             "its budget needs it",

@@ -39,8 +39,8 @@ fn a_workload_that_stays_down_holds_the_run_until_it_is_back() {
 fn nothing_is_evicted_until_the_workloads_are_recorded() {
     let mut sim = Simulation::new(reboot());
     sim.scene.cluster.unreadable.insert(SourceId::ReplicaSets);
-    // This gate would not let the run start.
-    sim.scene.settings.gates.extend([(GateId::Replacements, Policy::Off)]);
+    // These gates would not let the run start.
+    sim.scene.settings.gates.extend([(GateId::Replacements, Policy::Off), (GateId::Workloads, Policy::Warn)]);
     sim.run();
     assert_eq!((sim.phase(), sim.effect_line().as_str()), (Failed, "add-finalizer cordon uncordon remove-finalizer"));
 }

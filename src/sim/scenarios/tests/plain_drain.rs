@@ -15,6 +15,8 @@ use crate::invariants::views::is_cordoned;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Pin {
     None,
+    /// It can run anywhere, but the scheduler chooses the target if it can.
+    Preferred,
     Selector,
     NodeName,
 }
@@ -58,7 +60,7 @@ impl Site {
                 kind: pick(random, &["Deployment", "Deployment", "StatefulSet"]),
                 replicas: pick(random, &[1, 1, 2, 3, 4]),
                 tolerates_all: pick(random, &[true, false]),
-                pin: pick(random, &[Pin::None, Pin::None, Pin::None, Pin::Selector, Pin::NodeName]),
+                pin: pick(random, &[Pin::None, Pin::None, Pin::Preferred, Pin::Selector, Pin::NodeName]),
                 budget: pick(random, &[None, None, None, None, Some(1), Some(1), Some(2), Some(0)]),
             })
             .collect();
@@ -98,6 +100,11 @@ impl Site {
             }
             match workload.pin {
                 Pin::None => {}
+                Pin::Preferred => {
+                    let field = json!({"key": "metadata.name", "operator": "In", "values": [TARGET]});
+                    spec["affinity"]["nodeAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"] =
+                        json!([{"weight": 100, "preference": {"matchFields": [field]}}]);
+                }
                 Pin::Selector => spec["nodeSelector"] = json!({"kubernetes.io/hostname": TARGET}),
                 Pin::NodeName => spec["nodeName"] = json!(TARGET),
             }
@@ -145,8 +152,8 @@ impl Site {
         })
     }
 
-    /// Whether the loss of the target breaks a budget, or takes down several members of a StatefulSet that has none
-    /// although the cluster has other nodes.
+    /// Whether the loss of the target breaks a budget. If the cluster has other nodes, it must also not take down several
+    /// members of a StatefulSet without a budget, or all of several replicas of a Deployment that could run there.
     fn is_harmed(&self, sim: &Simulation) -> bool {
         let inner = sim.cluster.lock();
         self.workloads.iter().enumerate().any(|(index, workload)| {
@@ -157,7 +164,9 @@ impl Site {
             });
             let down = workload.replicas - i64::try_from(serving.count()).expect("few");
             let limit = workload.budget.or_else(|| (workload.kind == "StatefulSet" && self.nodes > 1).then_some(1));
-            limit.is_some_and(|limit| down > limit)
+            let can_move = self.nodes > 1 && matches!(workload.pin, Pin::None | Pin::Preferred);
+            let is_lost = workload.kind == "Deployment" && can_move && down > 1 && down == workload.replicas;
+            is_lost || limit.is_some_and(|limit| down > limit)
         })
     }
 
@@ -292,6 +301,14 @@ fn returning_pods_are_evicted_once_and_named() {
 }
 
 #[test]
+fn node_is_blocked_if_all_replicas_would_return() {
+    for (replicas, tolerates_all, expected) in [(2, true, &["PodReturnsToNode"][..]), (2, false, &[]), (1, true, &[])] {
+        let workload = Workload { replicas, tolerates_all, pin: Pin::Preferred, ..PLAIN };
+        assert_eq!(blockers(&checked(&Site::new(3, false, &[workload]))), expected, "{workload:?}");
+    }
+}
+
+#[test]
 fn only_node_comes_back_uncordoned() {
     for (by_kured, single_node_values, phase) in
         [(true, true, "Succeeded"), (false, false, "Succeeded"), (true, false, "Pending")]
@@ -299,6 +316,7 @@ fn only_node_comes_back_uncordoned() {
         let status = checked(&Site { single_node_values, ..Site::new(1, by_kured, &[PLAIN]) });
         assert_eq!(status.phase.as_str(), phase, "{status:?}");
         assert_eq!(blockers(&status).contains(&"OwnPodCannotRestart"), phase == "Pending", "{status:?}");
+        assert!(!status.warnings.iter().any(|warning| warning.contains("Kubernetes API")), "{status:?}");
     }
 }
 

@@ -65,18 +65,23 @@ fn returned_replica_serves_until_another_is_ready() {
     let back = |name: &str| created(web(name), 0);
     let starting =
         "[] a is the last Ready replica of web: pod c is not Ready (Running, but its readiness checks do not pass)";
+    let both = "[] b is on the node again after its eviction: the reboot would stop all 2 replicas of web";
     let rows = [
         ("it lets the other pod leave", vec![back("a"), web("b")], vec![], "[b] "),
         ("the other's replacement is starting", vec![back("a")], vec![elsewhere("c", "False")], starting),
         ("that one is Ready", vec![back("a")], vec![elsewhere("c", "True")], "[] "),
-        ("both have returned", vec![back("a"), back("b")], vec![], "[] "),
+        ("both have returned", vec![back("a"), back("b")], vec![], both),
     ];
     for (row, pods, others, expected) in rows {
         let value = pods.iter().chain(&others).map(Pod::item).collect();
         let mut facts = Cluster { pods, replica_sets: vec![workload("web", 2, 2)], ..Cluster::default() }.facts(now());
         facts.replica_pods = Observation::Known { value, at: now() };
         let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
-        assert_eq!(describe(&found), expected, "{row}");
+        assert_eq!(
+            (describe(&found).as_str(), found.dead_ends.len()),
+            (expected, usize::from(expected == both)),
+            "{row}"
+        );
     }
 }
 
@@ -130,5 +135,77 @@ fn recognizes_waits_that_only_a_user_can_end() {
     ];
     for (row, pod, budgets, expected) in rows {
         assert_eq!(!step(&cluster(vec![pod], budgets)).dead_ends.is_empty(), expected, "{row}");
+    }
+}
+
+#[test]
+fn pod_arrives_when_it_is_scheduled() {
+    let scheduled = |at: i64, started: Option<i64>| {
+        let condition = json!({"type": "PodScheduled", "status": "True", "lastTransitionTime": later(at).to_string()});
+        let status = json!({"conditions": [condition], "startTime": started.map(|at| later(at).to_string())});
+        created(pod_document("a", json!({"status": status})), -86_400)
+    };
+    let rows = [
+        ("before the cutoff", scheduled(-5, Some(0)), "[a] ", -5),
+        ("after it", scheduled(0, Some(1)), "[] ", 0),
+        ("not yet started", scheduled(0, None), "[] ", 0),
+        ("a restarted kubelet rewrote the condition", scheduled(0, Some(-3600)), "[a] ", -3600),
+    ];
+    for (row, pod, expected, arrived) in rows {
+        let cluster = cluster(vec![pod], vec![]);
+        assert_eq!(describe(&step(&cluster)), expected, "{row}");
+        let cutoff = with_view(&cluster.facts(now()), &settings(""), now(), crate::drain::cutoff);
+        assert_eq!(cutoff, Some(later(arrived)), "{row}");
+    }
+}
+
+#[test]
+fn budget_of_an_operator_is_no_dead_end_for_returned_pods() {
+    let mut closed = budget_document("web", status(0, 3, 3, 3));
+    closed["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "example.com/v1", "kind": "Search", "name": "s", "uid": "u"}]);
+    let found = step(&cluster(vec![created(web("a"), 0)], vec![closed]));
+    assert_eq!((found.waiting.len(), found.dead_ends.len()), (1, 0), "{found:?}");
+
+    let osd = |name: &str| created(labelled(name, json!({"app": "rook-ceph-osd", "ceph_daemon_id": name})), 0);
+    for (allowed, waiting) in [(1, 0), (0, 2)] {
+        let mut budget = budget_document("osd", status(allowed, 5 + allowed, 5, 6));
+        budget["spec"]["selector"]["matchLabels"]["app"] = json!("rook-ceph-osd");
+        let found = step(&cluster(vec![osd("a"), osd("b")], vec![budget]));
+        assert_eq!((found.waiting.len(), found.dead_ends.len()), (waiting, 0), "{found:?}");
+    }
+}
+
+#[test]
+fn plan_blocks_if_all_replicas_can_return() {
+    use crate::drain::{DrainPlan, WarningKind};
+    let tolerant = |name: &str| pod_document(name, json!({"spec": {"tolerations": [{"operator": "Exists"}]}}));
+    let pinned = |name: &str| {
+        let mut pod = tolerant(name);
+        pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "n1"});
+        pod
+    };
+    let both = || vec![tolerant("a"), tolerant("b")];
+    let rows = [
+        ("both can return", both(), 2, "", 2, true),
+        ("neither can", vec![web("a"), web("b")], 2, "", 0, false),
+        ("a single replica", vec![tolerant("a")], 1, "", 0, false),
+        ("a third is elsewhere", both(), 3, "", 0, false),
+        ("a rollout has one elsewhere", vec![tolerant("a"), tolerant("b"), elsewhere("c", "True")], 2, "", 0, true),
+        ("pinned", vec![pinned("a"), pinned("b")], 2, "", 0, true),
+        (
+            "the rule is off",
+            both(),
+            2,
+            "[[drain.rules]]\nname = \"r\"\npods = \"app=web\"\nkeep_last_replica = false\n",
+            0,
+            true,
+        ),
+    ];
+    for (row, pods, replicas, rules, blocked, warns) in rows {
+        let cluster = Cluster { pods, replica_sets: vec![workload("web", replicas, replicas)], ..Cluster::default() };
+        let plan = with_view(&cluster.facts(now()), &settings(rules), now(), |view| DrainPlan::of(view, 1800));
+        let has_warning = plan.warnings.iter().any(|one| one.kind == WarningKind::AllReplicasHere);
+        assert_eq!((plan.never.len(), has_warning), (blocked, warns), "{row}: {plan}");
     }
 }
