@@ -154,6 +154,19 @@ fn check_evictions(
         let problem = Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence);
         problems.push(Problem { is_lasting: system.nodes.are_all_available(), ..problem });
     }
+    // An eviction does not remove a failed replica, which stays until it is stale.
+    let mut replicas = held.iter().flat_map(|(_, _, all)| all.iter());
+    let failed = replicas.find(|replica| system.is_target(&replica.node) && replica.failed_at.is_some());
+    if let Some(replica) = failed.filter(|_| drains && evicts_all) {
+        let name = &replica.metadata.name;
+        let message = format!(
+            "Longhorn would block the drain of {target} until the failed replica {name} is deleted, because \
+             node-drain-policy is {policy_name}"
+        );
+        let object = format!("Replica {}", replica.metadata.full_name());
+        let evidence = Evidence::new(object, "spec.failedAt", "set", "not set");
+        problems.push(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence));
+    }
     let count = crate::text::count(moving.len(), "replica");
     let message = format!("cordoning {target} makes Longhorn evict {count} (node-drain-policy is {policy_name})");
     let object = format!("Replica {}", first.metadata.full_name());

@@ -126,6 +126,19 @@ pub(super) const DRAIN: &[Row] = &[
         "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
+        "block-for-eviction where the replica that is one too many has failed",
+        |w| {
+            setting(w, "node-drain-policy", "block-for-eviction");
+            w.of(SourceId::LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
+            w.named(SourceId::LonghornReplicas, "pvc-a-r-worker2")["spec"]["failedAt"] = json!("2026-11-30T00:50:00Z");
+        },
+        start,
+        BLOCK,
+        Reason::LonghornDrainRefused,
+        "Longhorn would block the drain of worker2 until the failed replica pvc-a-r-worker2 is deleted, because \
+         node-drain-policy is block-for-eviction; and 1 more (LonghornCordonMovesReplicas)",
+    ),
+    (
         "block-for-eviction where replicas may share a node",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
