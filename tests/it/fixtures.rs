@@ -76,7 +76,7 @@ fn healthy_fixtures_pass() {
                     after.iter().filter(|one| one.blocks()).map(|one| format!("at settle {}", format_finding(one))),
                 );
                 let baseline: Vec<_> = findings.into_iter().filter(|one| one.status > Status::Pass).collect();
-                let new = regressions(&baseline, None, &after).into_iter();
+                let new = regressions(&fixture.settings, &baseline, None, &after).into_iter();
                 found.extend(new.map(|(gate, part)| format!("{gate} blames the run for: {}", part.message)));
             }
             failures.extend(found.iter().map(|what| format!("{} ({target}): {what}", fixture.name)));
