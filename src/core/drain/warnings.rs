@@ -289,7 +289,7 @@ mod tests {
             });
             let mut facts = cluster.facts(now());
             facts.persistent_volumes = Observation::Known { value: volume.into_iter().collect(), at: now() };
-            let found = with_view(&facts, &settings(""), now(), |view| workload_warnings(view));
+            let found = with_view(&facts, &settings(""), now(), workload_warnings);
             assert_eq!(found[0].remedy.contains("scale up"), expected, "{row}: {found:?}");
         }
     }

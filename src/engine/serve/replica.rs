@@ -260,7 +260,9 @@ where
     /// The API may never come back, so a leader that lost it notifies before it exits.
     async fn notify_api_lost(&self, guard: &LeaseGuard) {
         let (Some(since), clock) = (guard.availability().failing_since, &self.env.clock) else { return };
-        if let Err(error) = clock.timeout(NOTIFY_TIMEOUT, self.dispatcher.notify_api_lost(since, clock.now())).await {
+        if let Err(error) =
+            clock.timeout(NOTIFY_TIMEOUT, Box::pin(self.dispatcher.notify_api_lost(since, clock.now()))).await
+        {
             tracing::warn!(%error, "cannot notify every receiver of the API outage");
         }
     }
