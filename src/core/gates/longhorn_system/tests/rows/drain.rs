@@ -136,7 +136,7 @@ pub(super) const DRAIN: &[Row] = &[
         BLOCK,
         Reason::LonghornDrainRefused,
         "Longhorn would block the drain of worker2 until the failed replica pvc-a-r-worker2 is deleted, because \
-         node-drain-policy is block-for-eviction; and 1 more (LonghornCordonMovesReplicas)",
+         node-drain-policy is block-for-eviction; and 1 more",
     ),
     (
         "block-for-eviction where replicas may share a node",
