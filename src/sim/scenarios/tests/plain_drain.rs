@@ -170,8 +170,20 @@ impl Site {
         })
     }
 
-    /// Runs maint until the run has ended, or has been blocked for a minute.
-    fn run_maint(&self) -> (SimulationResult, MaintenanceStatus) {
+    /// Whether the target has several pods of a workload that the scheduler may or may not put there again.
+    fn is_unpredictable(&self, sim: &Simulation) -> bool {
+        let inner = sim.cluster.lock();
+        self.workloads.iter().enumerate().any(|(index, workload)| {
+            let here = inner.store.all("", "pods").filter(|pod| {
+                pod["metadata"]["labels"]["app"] == format!("app{index}")
+                    && object::text(pod, "/spec/nodeName") == TARGET
+            });
+            workload.tolerates_all && workload.pin == Pin::None && here.count() > 1
+        })
+    }
+
+    /// Runs maint until the run has ended, or has been blocked for a minute. Also returns [`Self::is_unpredictable`].
+    fn run_maint(&self) -> (SimulationResult, MaintenanceStatus, bool) {
         sample::block_on(async {
             let sim = self.simulation(true);
             let script = async {
@@ -184,7 +196,7 @@ impl Site {
                 sleep(Duration::from_secs(60)).await;
             };
             let result = sim.run(script, |history| FinalState::of(&sim, history)).await;
-            (result, status(&sim))
+            (result, status(&sim), self.is_unpredictable(&sim))
         })
     }
 }
@@ -245,16 +257,14 @@ async fn plain_drain(sim: &Simulation) -> bool {
 
 /// Checks the property. Returns the final status of the run, or what went wrong.
 fn check(site: &Site) -> Result<MaintenanceStatus, String> {
-    let (is_safe, (result, status)) = (site.is_safe_without_maint(), site.run_maint());
+    let (is_safe, (result, status, is_unpredictable)) = (site.is_safe_without_maint(), site.run_maint());
     let changes = result.history.steps.iter().flat_map(|step| &step.changes);
     let mut states = changes.filter(|change| change.key == ObjectKey::node(TARGET));
     let was_cordoned = states.any(|change| change.after.as_deref().is_some_and(is_cordoned));
     let end = &result.end;
     let is_right = if status.phase.as_str() == "Pending" {
         // maint cannot know where the scheduler puts a pod that tolerates the cordon, and assumes the worst.
-        let is_cautious =
-            site.workloads.iter().any(|one| one.tolerates_all && one.pin == Pin::None && one.replicas > 1)
-                && blockers(&status) == ["PodReturnsToNode"];
+        let is_cautious = is_unpredictable && blockers(&status) == ["PodReturnsToNode"];
         let cannot_survive = site.nodes == 1 && site.by_kured && !site.single_node_values;
         !was_cordoned && !blockers(&status).is_empty() && (!is_safe || is_cautious || cannot_survive)
     } else {
@@ -290,7 +300,7 @@ fn returning_pods_are_evicted_once_and_named() {
         Workload { pin: Pin::NodeName, ..PLAIN },
         Workload { kind: "StatefulSet", pin: Pin::NodeName, ..PLAIN },
     ];
-    let (result, status) = Site::new(3, false, &workloads).run_maint();
+    let (result, status, _) = Site::new(3, false, &workloads).run_maint();
     assert_eq!((status.phase.as_str(), &result.violations[..]), ("Succeeded", &[][..]), "{}", result.details());
     for name in ["app0", "app1", "app2"] {
         let steps = result.history.steps.iter();
