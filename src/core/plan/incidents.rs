@@ -41,7 +41,8 @@ fn expects_outage(status: &MaintenanceStatus) -> bool {
 fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
     let phase = status.phase.effective();
     let back = status.timeline.iter().find(|entry| entry.phase == Phase::Verifying);
-    (phase == Phase::Acting || phase.is_committed())
+    let was_offered = status.offered_at.is_some() || status.kured.as_ref().is_some_and(|kured| kured.grants > 0);
+    ((phase == Phase::Acting && was_offered) || phase.is_committed())
         && back.and_then(|entry| entry.at.instant()).is_none_or(|at| from <= at)
 }
 

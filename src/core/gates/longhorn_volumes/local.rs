@@ -27,7 +27,7 @@ pub(super) fn excuse(view: &VolumeState<'_, '_>) -> Option<String> {
     if !is_safe || volume.current_node != input.target {
         return None;
     }
-    if input.facts.nodes.known().is_some_and(|nodes| nodes.len() == 1) {
+    if crate::drain::is_only_node(input.facts) {
         return Some("the cluster has no other node".to_owned());
     }
     let claim = volume.claim.as_ref().filter(|_| volume.is_strict_local())?;

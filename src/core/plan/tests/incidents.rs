@@ -70,6 +70,17 @@ fn an_expected_outage_is_no_warning() {
 }
 
 #[test]
+fn an_outage_before_the_handover_is_not_expected() {
+    let mut sim = without_spare_voter();
+    sim.run_until(crate::api::Phase::Acting, 0);
+    assert_eq!(sim.status().offered_at, None);
+    sim.scene.now = later(sim.scene.now, 61);
+    outage_has_ended(&mut sim);
+    sim.run();
+    assert!(sim.status().warnings.iter().any(|one| one.contains("unreachable for 1m")), "{}", sim.describe());
+}
+
+#[test]
 fn an_outage_after_the_return_is_not_expected() {
     let mut sim = without_spare_voter();
     sim.run_until(Settling, 0);
