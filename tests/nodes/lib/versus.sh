@@ -44,11 +44,18 @@ place_workloads() {
 
 reboots_since_start() { tail -n "+$((POWER_LINES + 1))" "$STATE/hub.log" | grep -c 'is on$' || true; }
 
+# kured does nothing for up to 90 seconds after it starts, which must not count toward a night.
+kured_has_started() {
+  kubectl -n kube-system get pods -l name=kured -o json |
+    jq -e 'all(.items[].status.containerStatuses[0].state.running.startedAt; now - fromdate > 90)'
+}
+
 # start_night SIDE NAME: requests a reboot of all nodes at once.
 start_night() {
   local name node
   local -a targets=()
   place_workloads
+  [[ $2 == broken ]] || wait_until 120 kured_has_started
   [[ $1 == kured ]] || wait_until 120 is_clear
   for name in single pair trio; do targets+=("$name=get:$(service_address night "$name")"); done
   start_recording "$2.$1"
