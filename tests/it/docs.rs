@@ -17,16 +17,16 @@ const HEADINGS: [&str; 6] =
 fn every_reason_has_a_runbook_with_its_headings() {
     let mut bad = Vec::new();
     for reason in Reason::ALL {
-        let Ok(text) = fs::read_to_string(root().join(format!("runbooks/{reason}.md"))) else {
-            bad.push(format!("runbooks/{reason}.md is missing"));
+        let Ok(text) = fs::read_to_string(root().join(format!("runbooks/reasons/{reason}.md"))) else {
+            bad.push(format!("runbooks/reasons/{reason}.md is missing"));
             continue;
         };
         if text.lines().next() != Some(&format!("# {reason}")) {
-            bad.push(format!("runbooks/{reason}.md does not begin with `# {reason}`"));
+            bad.push(format!("runbooks/reasons/{reason}.md does not begin with `# {reason}`"));
         }
         let found: Vec<&str> = text.lines().filter(|line| line.starts_with("## ")).collect();
         if found != HEADINGS {
-            bad.push(format!("runbooks/{reason}.md has the headings {found:?}"));
+            bad.push(format!("runbooks/reasons/{reason}.md has the headings {found:?}"));
         }
     }
     for name in ["lost-lock", "stuck-drain", "broken-pair", "faulted-volumes-after-address-change", "inert-hpa", "halt"]
@@ -43,11 +43,11 @@ fn every_reason_has_a_runbook_with_its_headings() {
 
 #[test]
 fn every_runbook_has_a_reason() {
-    let bad: Vec<String> = fs::read_dir(root().join("runbooks"))
+    let bad: Vec<String> = fs::read_dir(root().join("runbooks/reasons"))
         .into_iter()
         .flatten()
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
-        .filter(|name| !["README.md", "operations", "decisions", "guide", "development"].contains(&name.as_str()))
+        .filter(|name| name != "README.md")
         .filter(|name| !Reason::ALL.iter().any(|reason| format!("{reason}.md") == *name))
         .collect();
     assert_none("runbooks without a reason", &bad);
@@ -56,7 +56,7 @@ fn every_runbook_has_a_reason() {
 #[test]
 fn the_runbook_index_is_up_to_date() {
     let mut text = String::from(
-        "# Runbooks\n\nThere is one runbook for each reason that maint reports, grouped by gate. `maint explain \
+        "# Reasons\n\nThere is one runbook for each reason that maint reports, grouped by gate. `maint explain \
          REASON` prints it.\nGenerated from the gate table by `MAINT_BLESS=1 cargo test --test it docs`.\n",
     );
     let mut listed = BTreeSet::new();
@@ -79,25 +79,36 @@ fn the_runbook_index_is_up_to_date() {
             text.push_str(&format!("- [{reason}]({reason}.md): {}\n", meaning(reason)));
         }
     }
-    for (title, folder) in [("Operations", "operations"), ("Decisions", "decisions")] {
-        let found = files(&format!("runbooks/{folder}"), ".md");
-        if found.is_empty() {
-            continue;
+    assert_or_bless(&root().join("runbooks/reasons/README.md"), &text);
+}
+
+#[test]
+fn the_lists_of_operations_and_decisions_are_up_to_date() {
+    for (folder, index, prefix) in
+        [("operations", "README.md", "operations/"), ("decisions", "decisions/README.md", "")]
+    {
+        let mut list = String::new();
+        for (name, heading) in pages_in(folder) {
+            list.push_str(&format!("- [{heading}]({prefix}{name})\n"));
         }
-        text.push_str(&format!("\n## {title}\n\n"));
-        for path in found {
-            let document = read_text(&path);
-            let heading = document.lines().next().unwrap_or_default().trim_start_matches("# ");
-            let name = path.file_name().expect("a name").to_string_lossy().into_owned();
-            text.push_str(&format!("- [{heading}]({folder}/{name})\n"));
-        }
+        let path = root().join("runbooks").join(index);
+        assert_or_bless(&path, &fill(&read_text(&path), folder, &list));
     }
-    assert_or_bless(&root().join("runbooks/README.md"), &text);
+}
+
+/// The file name and the heading of each page in a folder of `runbooks`, except its index.
+fn pages_in(folder: &str) -> Vec<(String, String)> {
+    let paths = files(&format!("runbooks/{folder}"), ".md");
+    let pages = paths.iter().filter(|path| !path.ends_with("README.md")).map(|path| {
+        let name = path.file_name().expect("a name").to_string_lossy().into_owned();
+        (name, read_text(path).lines().next().and_then(|line| line.strip_prefix("# ")).unwrap_or_default().to_owned())
+    });
+    pages.collect()
 }
 
 /// The first sentence of a runbook's Meaning.
 fn meaning(reason: Reason) -> String {
-    let text = fs::read_to_string(root().join(format!("runbooks/{reason}.md"))).unwrap_or_default();
+    let text = fs::read_to_string(root().join(format!("runbooks/reasons/{reason}.md"))).unwrap_or_default();
     let body = text.split_once("## Meaning\n").map_or("", |(_, rest)| rest);
     let paragraph =
         body.trim_start().split("\n\n").next().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
@@ -157,15 +168,9 @@ fn relative_links_resolve() {
 #[test]
 fn decisions_are_numbered_consecutively() {
     let mut bad = Vec::new();
-    for (index, path) in files("runbooks/decisions", ".md").iter().enumerate() {
-        let name = path.file_name().expect("a name").to_string_lossy().into_owned();
-        let expected = format!("{:04}", index + 1);
-        if name.split('-').next() != Some(expected.as_str()) {
-            bad.push(format!("{name}: expected number {expected}"));
-        }
-        let heading = read_text(path).lines().next().unwrap_or_default().to_owned();
-        if !heading.starts_with(&format!("# {}", name.split('-').next().unwrap_or_default())) {
-            bad.push(format!("{name} has the heading `{heading}`"));
+    for (number, (name, heading)) in (1..).zip(pages_in("decisions")) {
+        if !name.starts_with(&format!("{number:04}-")) || !heading.starts_with(&format!("{number:04}: ")) {
+            bad.push(format!("{name} with the heading `{heading}`: expected number {number:04}"));
         }
     }
     assert_none("decisions", &bad);

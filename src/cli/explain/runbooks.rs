@@ -1,4 +1,4 @@
-//! The runbooks, embedded in the binary. A reason without `runbooks/<Reason>.md` does not compile.
+//! The runbooks, embedded in the binary. A reason without `runbooks/reasons/<Reason>.md` does not compile.
 
 use maint_core::api::Reason;
 
@@ -7,7 +7,7 @@ macro_rules! runbooks {
         /// The runbook of a reason.
         pub const fn of(reason: Reason) -> &'static str {
             match reason {
-                $(Reason::$reason => include_str!(concat!("../../../runbooks/", stringify!($reason), ".md")),)*
+                $(Reason::$reason => include_str!(concat!("../../../runbooks/reasons/", stringify!($reason), ".md")),)*
             }
         }
     };

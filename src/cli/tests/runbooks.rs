@@ -22,7 +22,7 @@ fn arguments(line: &str) -> Vec<String> {
 #[test]
 fn every_runbook_command_parses() {
     let (mut count, mut bad) = (0, Vec::new());
-    for folder in ["runbooks", "runbooks/operations", "runbooks/guide"] {
+    for folder in ["runbooks/reasons", "runbooks/operations", "runbooks/guide"] {
         let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
         for path in
             entries.map(|entry| entry.expect("an entry").path()).filter(|path| path.extension() == Some("md".as_ref()))

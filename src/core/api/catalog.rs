@@ -1,4 +1,4 @@
-//! The tables of gates and reasons. Each reason names one condition and has a runbook at `runbooks/<Reason>.md`.
+//! The tables of gates and reasons. Each reason names one condition and has a runbook in `runbooks/reasons`.
 //!
 //! Each table is a macro that passes its rows to a callback macro.
 

@@ -16,7 +16,7 @@
 //!
 //! When unknown: the query timed out, the response is invalid, or an alert has no name.
 //!
-//! Runbook: `runbooks/AlertFiring.md`
+//! Runbook: `runbooks/reasons/AlertFiring.md`
 
 #[cfg(test)]
 mod tests;

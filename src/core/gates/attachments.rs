@@ -20,7 +20,7 @@
 //!
 //! When unknown: VolumeAttachments or Nodes could not be read.
 //!
-//! Runbook: `runbooks/VolumeAttachment*.md`
+//! Runbook: `runbooks/reasons/VolumeAttachment*.md`
 
 #[cfg(test)]
 mod tests;

@@ -20,8 +20,8 @@
 //!
 //! When unknown: an installed kind could not be listed, or an object is malformed.
 //!
-//! Runbooks: `runbooks/BackupRunning.md`, `runbooks/RestoreRunning.md`, `runbooks/BackupPodOnTarget.md`,
-//! `runbooks/LonghornWorkOnTarget.md`, `runbooks/BackupAbandoned.md`
+//! Runbooks: `runbooks/reasons/BackupRunning.md`, `RestoreRunning.md`, `BackupPodOnTarget.md`,
+//! `LonghornWorkOnTarget.md`, `BackupAbandoned.md`
 
 mod abandoned;
 mod longhorn;

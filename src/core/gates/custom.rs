@@ -6,7 +6,7 @@
 //! When unknown: a field is absent, the selector matched nothing, the expression failed or exceeded a limit, or the
 //! query timed out.
 //!
-//! Runbooks: `runbooks/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's own `runbook` text
+//! Runbooks: `runbooks/reasons/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's `runbook` text
 
 use super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status};

@@ -25,7 +25,7 @@
 //!
 //! When unknown: a list could not be read, an object is malformed, or there are fewer pods than ready instances.
 //!
-//! Runbook: `runbooks/Database*.md`
+//! Runbook: `runbooks/reasons/Database*.md`
 
 mod cluster;
 mod labeled;

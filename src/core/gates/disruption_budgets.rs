@@ -19,8 +19,8 @@
 //!
 //! When unknown: pods, budgets or the volumes of pods that wait for each other could not be read.
 //!
-//! Runbook: `runbooks/DisruptionBudget*.md`, `StatefulSetPinned.md`, `PodStuckTerminating.md`, `RookBlocksDrain.md`,
-//! `OperatorCannotMovePod.md`, `LastReadyReplicaOnTarget.md`
+//! Runbook: `runbooks/reasons/DisruptionBudget*.md`, `StatefulSetPinned.md`, `PodStuckTerminating.md`,
+//! `RookBlocksDrain.md`, `OperatorCannotMovePod.md`, `LastReadyReplicaOnTarget.md`
 
 mod operators;
 mod stuck;

@@ -19,7 +19,7 @@
 //!
 //! When unknown: a list could not be read, or an object is malformed.
 //!
-//! Runbook: `runbooks/GitOps*.md`
+//! Runbook: `runbooks/reasons/GitOps*.md`
 
 #[cfg(test)]
 mod tests;

@@ -27,7 +27,7 @@
 //! When unknown: a list could not be read, an object is malformed, or the drain policy is unknown. Longhorn before 1.5
 //! has no volumeattachments, so manual attachments are not detected there.
 //!
-//! Runbook: `runbooks/Longhorn*.md`
+//! Runbook: `runbooks/reasons/Longhorn*.md`
 
 mod drain;
 mod engines;

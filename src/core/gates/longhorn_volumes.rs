@@ -30,7 +30,7 @@
 //! attached volume has no engine, or a volume is erasure-coded. An unreadable setting only matters if the result
 //! depends on it.
 //!
-//! Runbook: `runbooks/Longhorn*.md`
+//! Runbook: `runbooks/reasons/Longhorn*.md`
 
 mod attached;
 mod detached;

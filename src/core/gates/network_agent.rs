@@ -24,7 +24,7 @@
 //!
 //! When unknown: a list cannot be read, an object is malformed, or an agent does not report when it became Ready.
 //!
-//! Runbooks: `runbooks/NetworkAgent*.md`, `runbooks/NetworkPodCIDRMismatch.md`
+//! Runbooks: `runbooks/reasons/NetworkAgent*.md`, `runbooks/reasons/NetworkPodCIDRMismatch.md`
 
 mod agents;
 #[cfg(test)]

@@ -16,7 +16,7 @@
 //! When unknown: a needed list cannot be read or has a malformed object. If a dump has no Namespaces, a webhook that
 //! selects namespaces by label is reported as not evaluated.
 //!
-//! Runbooks: `runbooks/ControlLoopDown.md`, `WebhookUnavailable.md`, `WebhookOnlyOnTarget.md`,
+//! Runbooks: `runbooks/reasons/ControlLoopDown.md`, `WebhookUnavailable.md`, `WebhookOnlyOnTarget.md`,
 //! `NodeServiceNotReady.md`, `PodCreationRejected.md`
 
 mod admission;

@@ -16,7 +16,7 @@
 //!
 //! When unknown: the nodes or the pods cannot be read.
 //!
-//! Runbook: `runbooks/StaticPodNotReady.md`
+//! Runbook: `runbooks/reasons/StaticPodNotReady.md`
 
 #[cfg(test)]
 pub(super) mod tests;

@@ -14,7 +14,7 @@
 //!
 //! When unknown: a list cannot be read, an object is malformed, or a Plan has no status yet.
 //!
-//! Runbooks: `runbooks/Upgrade*.md`, `runbooks/HelmJobRunning.md`
+//! Runbooks: `runbooks/reasons/Upgrade*.md`, `runbooks/reasons/HelmJobRunning.md`
 
 #[cfg(test)]
 mod tests;

@@ -17,7 +17,7 @@
 //! When unknown: a list cannot be read, an object is malformed, an eviction strategy is unrecognized, or a virtual
 //! machine needs the default strategy and KubeVirt's configuration is unavailable.
 //!
-//! Runbooks: `runbooks/VirtualMachine*.md`
+//! Runbooks: `runbooks/reasons/VirtualMachine*.md`
 
 #[cfg(test)]
 mod tests;

@@ -23,7 +23,7 @@
 //! When unknown: the target's pods or their controllers cannot be read, or one is malformed. An unreadable source that
 //! only a warning depends on causes a warning.
 //!
-//! Runbooks: `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
+//! Runbooks: `runbooks/reasons/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
 //! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
 //! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`
