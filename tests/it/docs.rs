@@ -165,10 +165,14 @@ fn relative_links_resolve() {
     assert_none("broken links", &bad);
 }
 
+/// Comments cite decisions by number, so the others keep theirs.
+const REMOVED_DECISIONS: [u32; 2] = [25, 26];
+
 #[test]
 fn decisions_are_numbered_consecutively() {
     let mut bad = Vec::new();
-    for (number, (name, heading)) in (1..).zip(pages_in("decisions")) {
+    let numbers = (1..).filter(|number| !REMOVED_DECISIONS.contains(number));
+    for (number, (name, heading)) in numbers.zip(pages_in("decisions")) {
         if !name.starts_with(&format!("{number:04}-")) || !heading.starts_with(&format!("{number:04}: ")) {
             bad.push(format!("{name} with the heading `{heading}`: expected number {number:04}"));
         }

@@ -94,7 +94,7 @@ async fn dump_matches_live(cluster: Arc<Cluster>, home: Option<Volume>) -> Resul
 
 /// Runs the dump command from the guide verbatim and checks the resulting dump.
 pub(super) async fn check_guide_dump(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
-    let mut lines = include_str!("../../../../runbooks/guide/dumps.md").lines();
+    let mut lines = include_str!("../../../../runbooks/guide/checking.md").lines();
     let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the guide")?;
     let binary = cluster.maint_binary();
     let path = format!("{}:/usr/bin:/bin", binary.parent().context("a folder")?.display());
