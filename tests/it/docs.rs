@@ -189,6 +189,25 @@ fn decisions_are_numbered_consecutively() {
     }
 }
 
+#[test]
+fn the_examples_have_the_version_of_the_program() {
+    let version = env!("CARGO_PKG_VERSION");
+    let (image, tag) = ("registry.example/maint:", "newTag: \"");
+    let examples = [
+        ("config/maint.toml", image),
+        ("deploy/README.md", image),
+        ("deploy/image/Dockerfile", image),
+        ("deploy/base/README.md", tag),
+        ("tests/fixtures/deploy-overlay/kustomization.yaml", tag),
+    ];
+    for (path, prefix) in examples {
+        let text = read_text(&root().join(path));
+        let found: BTreeSet<&str> =
+            text.split(prefix).skip(1).filter_map(|rest| rest.split([' ', '"', '\n']).next()).collect();
+        assert_eq!(found, BTreeSet::from([version]), "{path}");
+    }
+}
+
 /// Puts text between `<!-- NAME -->` and `<!-- end of NAME -->`.
 fn fill(document: &str, name: &str, text: &str) -> String {
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->\n"));

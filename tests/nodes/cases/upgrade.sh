@@ -33,7 +33,7 @@ finished=$(latest_run worker3 | jq '.status | {phase, outcome, timeline}')
 
 rm -r "$user/maint/deploy"
 mv "$user/current" "$user/maint/deploy"
-apply_overlay 0.1.0
+apply_overlay "$(chart_version)"
 run_has worker2 '.phase == "Draining"'
 end_slow_pod
 wait_for_phase worker2 Succeeded
@@ -53,7 +53,7 @@ run_documented README.md "helm uninstall"
 maint_is_gone
 remove_history
 
-apply_overlay 0.1.0
+apply_overlay "$(chart_version)"
 kubectl apply --server-side -f "$user/maint/deploy/kured/rbac.yaml"
 run_documented base/README.md "create clusterrolebinding"
 run_documented base/README.md "kubectl delete -k"

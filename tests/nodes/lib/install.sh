@@ -18,6 +18,9 @@ run_documented() {
   (cd "$STATE/user/overlay" && in_hub timeout 600 bash -exc "$commands")
 }
 
+# The image tag that the chart uses by default.
+chart_version() { awk '$1 == "appVersion:" { print $2 }' "$ROOT/deploy/chart/Chart.yaml"; }
+
 # write_config [SED_SCRIPT]
 write_config() {
   local config=$STATE/user/overlay/maint.toml
@@ -66,7 +69,7 @@ install_all() {
   cp -r "$ROOT/deploy" "$user/maint"
   ln -sfn ../maint/deploy "$user/overlay/deploy"
 
-  load_maint_image "$STATE/bin/maint" 0.1.0
+  load_maint_image "$STATE/bin/maint" "$(chart_version)"
   write_config ""
   maint doctor --pre | tee "$STATE/doctor-pre.log"
   install_maint
