@@ -52,8 +52,6 @@ pub(crate) use support::dns::READS as DNS_READS;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::is_action_pod;
-#[cfg(test)]
-pub(crate) use support::drain::testing as drain_testing;
 pub use support::follow_up;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;

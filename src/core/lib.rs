@@ -40,12 +40,12 @@ pub mod repeats;
 pub mod report;
 pub mod requests;
 pub mod retention;
-#[cfg(test)]
-mod sample;
 pub mod selector;
 mod shared;
 pub mod snapshot;
 pub mod state;
+#[cfg(test)]
+mod testing;
 pub mod text;
 pub mod uninstall;
 pub mod windows;

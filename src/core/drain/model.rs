@@ -230,7 +230,7 @@ fn send(world: &mut World, history: &mut EvictionHistory, found: &DrainStep) {
 }
 
 proptest! {
-    #![proptest_config(crate::sample::properties(64))]
+    #![proptest_config(crate::testing::properties(64))]
     #[test]
     fn sends_no_futile_eviction_and_eventually_evicts_every_pod(
         pods in pods(), first in 0..3_i64, second in 1..4_i64, behaviors in prop::collection::vec(behavior(), 1..20),

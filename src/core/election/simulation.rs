@@ -381,7 +381,7 @@ fn elects_a_leader_without_faults() {
 }
 
 proptest! {
-    #![proptest_config(crate::sample::properties(512))]
+    #![proptest_config(crate::testing::properties(512))]
 
     /// Clock rates differ by up to 10% in each direction.
     #[test]

@@ -19,7 +19,7 @@
 //! Runbook: `runbooks/reasons/AlertFiring.md`
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use super::support::listing::not_queried;
 use super::support::parallel::OtherRuns;

@@ -23,7 +23,7 @@
 //! Runbook: `runbooks/reasons/VolumeAttachment*.md`
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -26,7 +26,7 @@
 mod abandoned;
 mod longhorn;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::collections::BTreeSet;
 

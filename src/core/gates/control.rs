@@ -250,4 +250,4 @@ fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maint
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

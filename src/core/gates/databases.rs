@@ -31,7 +31,7 @@ mod cluster;
 mod labeled;
 mod operator;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::collections::BTreeSet;
 

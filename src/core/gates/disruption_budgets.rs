@@ -25,7 +25,7 @@
 mod operators;
 mod stuck;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::collections::BTreeSet;
 

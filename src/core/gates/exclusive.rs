@@ -313,4 +313,4 @@ fn describe_age(input: &GateInput<'_>, entry: &Entry) -> String {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

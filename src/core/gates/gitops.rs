@@ -22,7 +22,7 @@
 //! Runbook: `runbooks/reasons/GitOps*.md`
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use super::support::listing::not_queried;
 use super::support::reading::{may_be_a_dump, was_failing};

@@ -322,4 +322,4 @@ fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

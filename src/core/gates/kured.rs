@@ -409,4 +409,4 @@ fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, obj
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

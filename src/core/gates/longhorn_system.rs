@@ -38,7 +38,7 @@ mod scheduler;
 mod shares;
 mod system;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use super::support::batch::{AffectedIndex, Affects};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};

@@ -37,7 +37,7 @@ mod detached;
 mod local;
 mod other_runs;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod transition;
 mod view;
 mod volume;

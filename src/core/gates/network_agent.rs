@@ -28,7 +28,7 @@
 
 mod agents;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::collections::BTreeSet;
 

@@ -190,4 +190,4 @@ fn field(kind: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -24,7 +24,7 @@ mod control_loops;
 pub(super) mod controllers;
 pub(super) mod node_services;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use super::support::drain;
 use super::support::reading::was_failing;

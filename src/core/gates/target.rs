@@ -274,4 +274,4 @@ fn require_run<'a>(input: &GateInput<'a>, draft: &mut Draft<'_>) -> Option<&'a R
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

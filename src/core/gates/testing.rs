@@ -21,8 +21,9 @@ pub(crate) use super::support::draft::main_message;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};
-use crate::facts::{Alert, Facts, Item, ListSource, Listed, Observation, Source, SourceSpec};
+use crate::facts::{Alert, Facts, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
+pub(crate) use crate::testing::{ago, good, known, node, node_lease, now};
 
 /// An owned gate input, so that a test can change any part of it.
 pub(crate) struct Case {
@@ -46,72 +47,9 @@ pub(crate) struct Case {
     pub now: Timestamp,
 }
 
-/// The current time in all gate tests: 2026-11-30T01:00:00Z.
-pub(crate) fn now() -> Timestamp {
-    Timestamp::from_second(1_796_000_400).expect("a time")
-}
-
-/// The time `seconds` before [`now`], in RFC 3339 format.
-pub(crate) fn ago(seconds: i64) -> String {
-    (now() - SignedDuration::from_secs(seconds)).to_string()
-}
-
-/// A list observed at [`now`].
-pub(crate) fn known<S: Source>(documents: &[Value]) -> Listed<S> {
-    Observation::Known { value: documents.iter().map(S::item).collect(), at: now() }
-}
-
 /// A list of Alertmanager alerts observed at [`now`].
 pub(crate) fn alerts(documents: &[Value]) -> Listed<Alert> {
     Observation::Known { value: documents.iter().map(Alert::item).collect(), at: now() }
-}
-
-/// Like [`known`], but panics on a malformed object, to catch typos in fixtures.
-pub(crate) fn good<S: Source>(documents: &[Value]) -> Listed<S> {
-    let listed = known::<S>(documents);
-    if let Observation::Known { value, .. } = &listed {
-        for item in value {
-            if let Item::Malformed(malformed) = item {
-                panic!("{malformed}");
-            }
-        }
-    }
-    listed
-}
-
-/// A Ready control-plane and etcd node.
-pub(crate) fn node(name: &str) -> Value {
-    json!({
-        "apiVersion": "v1", "kind": "Node",
-        "metadata": {
-            "name": name, "uid": format!("uid-{name}"),
-            "labels": {
-                "kubernetes.io/hostname": name,
-                "node-role.kubernetes.io/control-plane": "true",
-                "node-role.kubernetes.io/etcd": "true",
-            },
-        },
-        "spec": {},
-        "status": {
-            "conditions": [
-                {"type": "Ready", "status": "True", "reason": "KubeletReady", "lastTransitionTime": ago(86_400)},
-                {"type": "MemoryPressure", "status": "False", "reason": "KubeletHasSufficientMemory"},
-                {"type": "DiskPressure", "status": "False", "reason": "KubeletHasNoDiskPressure"},
-                {"type": "PIDPressure", "status": "False", "reason": "KubeletHasSufficientPID"},
-                {"type": "EtcdIsVoter", "status": "True", "reason": "MemberNotLearner", "lastHeartbeatTime": ago(60)},
-            ],
-            "nodeInfo": {"bootID": format!("boot-{name}"), "kernelVersion": "6.1.0"},
-            "addresses": [{"type": "InternalIP", "address": "10.0.0.1"}],
-        },
-    })
-}
-
-/// A kubelet's Lease, renewed this many seconds ago.
-pub(crate) fn node_lease(name: &str, seconds: i64) -> Value {
-    json!({
-        "metadata": {"name": name, "namespace": "kube-node-lease"},
-        "spec": {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": ago(seconds)},
-    })
 }
 
 /// The same settings with mode auto and a window that is always open.

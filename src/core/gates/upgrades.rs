@@ -17,7 +17,7 @@
 //! Runbooks: `runbooks/reasons/Upgrade*.md`, `runbooks/reasons/HelmJobRunning.md`
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use super::support::listing::{not_queried, read_built_in};
 use super::support::reading::may_be_a_dump;

@@ -20,7 +20,7 @@
 //! Runbooks: `runbooks/reasons/VirtualMachine*.md`
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use super::support::storage::{NodeIndex, required};
 use super::{Draft, GateInput, GateSpec, Options, Read};

@@ -292,4 +292,4 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -34,7 +34,7 @@ mod left_running;
 mod members;
 pub(crate) mod recovery;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::collections::BTreeSet;
 

@@ -7,10 +7,10 @@ use crate::api::SourceId::{
 };
 use crate::api::record::WorkloadRecord;
 use crate::facts::Observation;
-use crate::gates::drain_testing::pod;
 use crate::gates::testing::longhorn::{instance_manager, longhorn_node};
 use crate::gates::testing::{ago, known, kured_daemon_set, longhorn_engine, longhorn_replica, longhorn_volume};
 use crate::matrix::{Cell, CellVerdict};
+use crate::testing::pod;
 
 /// Two workers in different pools, so that the limit of 1 tolerates no failure.
 const TWO_POOLS: &str = "pools = [{ name = 'gpu', selector = 'gpu' }, { name = 'workers', selector = 'role=worker' }]";

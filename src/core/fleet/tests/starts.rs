@@ -5,9 +5,9 @@ use crate::api::SourceId::{
     DaemonSets, LonghornReplicas, Maintenances, Nodes, PodDisruptionBudgets, ReplicaSets, StatefulSets, TargetPods,
 };
 use crate::facts::FailureKind;
-use crate::gates::drain_testing::{budget, pod};
 use crate::gates::testing::table::failed;
 use crate::gates::testing::{kured_daemon_set, longhorn_replica};
+use crate::testing::{budget, pod};
 
 /// A name, the settings, a change, and the expected reason and part of the message.
 type Row = (&'static str, &'static str, fn(&mut World), Reason, &'static str);

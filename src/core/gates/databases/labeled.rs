@@ -89,8 +89,8 @@ mod tests {
     use crate::config::Settings;
     use crate::facts::Observation;
     use crate::gates::RunContext;
-    use crate::gates::support::drain::testing::pod;
     use crate::gates::testing::{Case, World};
+    use crate::testing::pod;
 
     /// A database of three instances. Each digit is a Ready pod on that worker, and `x` is an unready pod on the
     /// target. Every pod is listed twice.

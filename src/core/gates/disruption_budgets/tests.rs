@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::super::support::drain::testing::{budget, daemon, daemon_set, pod};
 use super::super::testing::table::{Row, Table, failed};
 use super::super::testing::{Case, World, ago, kured_daemon_set, survivors};
 use super::GATE;
 use crate::api::SourceId::{DaemonSets, Nodes, OtherPods, PersistentVolumes, PodDisruptionBudgets, TargetPods};
 use crate::api::{Reason, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
+use crate::testing::{budget, daemon, daemon_set, pod};
 
 /// Two of three pods are on the node, and the budget allows one eviction at a time.
 fn world() -> World {

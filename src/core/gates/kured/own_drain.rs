@@ -48,9 +48,9 @@ mod tests {
     use super::super::GATE;
     use crate::api::{Action, Reason, SourceId, Status};
     use crate::gates::RunContext;
-    use crate::gates::support::drain::testing::{budget, pod};
     use crate::gates::testing::table::{Row, Table};
     use crate::gates::testing::{Case, World};
+    use crate::testing::{budget, pod};
 
     /// One node with one replica of maint that tolerates the cordon.
     fn world() -> World {

@@ -125,9 +125,10 @@ const ALLOWED: &[(&str, &str)] = &[
 #[test]
 fn mutations_do_not_turn_a_block_into_a_pass() {
     let rows = rows::all();
-    let blocking = rows.iter().filter(|row| row.3 == Status::Block).step_by(if crate::sample::IS_FULL { 1 } else { 5 });
+    let blocking =
+        rows.iter().filter(|row| row.3 == Status::Block).step_by(if crate::testing::IS_FULL { 1 } else { 5 });
     let unused = assert_allowed(&TABLE.survivors(blocking), ALLOWED);
-    assert!(unused.is_empty() || !crate::sample::IS_FULL, "allowed, but no such mutation passes: {unused:?}");
+    assert!(unused.is_empty() || !crate::testing::IS_FULL, "allowed, but no such mutation passes: {unused:?}");
 }
 
 #[test]

@@ -215,7 +215,7 @@ fn moment_sources_include_declared_sources() {
 }
 
 proptest! {
-    #![proptest_config(crate::sample::properties(256))]
+    #![proptest_config(crate::testing::properties(256))]
 
     /// For any failing sources, target, moment and trigger: a gate that reads a failed source never passes, its finding
     /// is deterministic, and its reason is declared (`evaluate` checks that).

@@ -3,12 +3,12 @@
 use serde_json::json;
 
 use super::super::RunContext;
-use super::super::support::drain::testing::{daemon, daemon_set, pod};
 use super::super::testing::table::{Row, Table};
 use super::super::testing::{Case, World, survivors};
 use super::{GATE, daemon_sets_of};
 use crate::api::{Action, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
+use crate::testing::{daemon, daemon_set, pod};
 
 /// A target node with one Deployment pod and one DaemonSet pod.
 fn world() -> World {
@@ -309,7 +309,7 @@ fn stateful_set_that_is_short_of_members() {
     }
     fn with_budget(world: &mut World) {
         vault(world, 2, 3);
-        world.of(SourceId::PodDisruptionBudgets).push(crate::gates::support::drain::testing::budget("web", 1, 2, 3));
+        world.of(SourceId::PodDisruptionBudgets).push(crate::testing::budget("web", 1, 2, 3));
     }
     fn failing_on_target(world: &mut World) {
         vault(world, 2, 3);
@@ -326,8 +326,8 @@ fn stateful_set_that_is_short_of_members() {
 
 #[test]
 fn pods_that_return_to_the_node() {
-    use crate::gates::support::drain::testing::budget;
     use crate::gates::testing::{ago, now};
+    use crate::testing::budget;
     use {Reason::PodReturnsToNode as Returns, Status::Block, Status::Warn};
     fn tolerant(world: &mut World) {
         world.named(SourceId::TargetPods, "web-a")["spec"]["tolerations"] = json!([{"operator": "Exists"}]);

@@ -192,7 +192,7 @@ fn rolls() -> impl Strategy<Value = Roll> {
 }
 
 proptest! {
-    #![proptest_config(crate::sample::properties(40))]
+    #![proptest_config(crate::testing::properties(40))]
 
     #[test]
     fn every_roll_finishes_in_order_and_within_its_limits(roll in rolls()) {

@@ -71,7 +71,7 @@ fn recover_and_finish(sim: &mut Simulation) {
 
 proptest! {
     // Fixed cases make failures reproducible. PROPTEST_RNG_SEED and PROPTEST_CASES select others.
-    #![proptest_config(crate::sample::properties(160))]
+    #![proptest_config(crate::testing::properties(160))]
 
     #[test]
     fn every_run_ends_and_cleans_up(

@@ -197,7 +197,7 @@ fn any_freeze() -> impl Strategy<Value = Freeze> {
 }
 
 proptest! {
-    #![proptest_config(crate::sample::properties(800))]
+    #![proptest_config(crate::testing::properties(800))]
 
     #[test]
     fn the_schedule_agrees_with_a_wall_clock(

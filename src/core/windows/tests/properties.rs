@@ -53,7 +53,7 @@ fn any_now() -> impl Strategy<Value = Timestamp> {
 }
 
 proptest! {
-    #![proptest_config(crate::sample::properties(512))]
+    #![proptest_config(crate::testing::properties(512))]
 
     /// By definition, a window is open at T if an occurrence starts at or before T and ends after T.
     #[test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::config::{Settings, SingleReplica};
-use crate::gates::support::drain::testing::pod;
+use crate::testing::pod;
 
 /// Pod `media/db-1` on the target uses the strict-local volume `db`. Its owner has this many members and Ready members.
 fn member_of(kind: &str, members: i64, ready: i64) -> World {

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::super::drain::testing::{budget, daemon, daemon_set, pod};
 use super::*;
 use crate::api::SourceId::{self, *};
 use crate::facts::Observation;
 use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
 use crate::gates::testing::*;
 use crate::matrix::{Cell, CellVerdict};
+use crate::testing::{budget, daemon, daemon_set, pod};
 
 /// Each row mutates `w1`. The last two workers are the samples.
 const WORKERS: [&str; 6] = ["w1", "w10", "w2", "w3", "w4", "w5"];

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::facts::Observation;
-use crate::gates::support::drain::testing::budget;
 use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
 use crate::gates::testing::{self, Case, LonghornDocuments, World};
 use crate::gates::{RunContext, evaluate};
 use crate::matrix::{Cell, Matrix, Readiness};
+use crate::testing::budget;
 
 /// The scheduling rule that separates the DNS pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -320,7 +320,7 @@ impl Shape {
 
 #[test]
 fn clear_start_passes_the_handover() {
-    let config = crate::sample::properties(5_000);
+    let config = crate::testing::properties(5_000);
     let (cases, started) = (config.cases, std::cell::Cell::new(0));
     let result = proptest::test_runner::TestRunner::new(config).run(&shapes(), |shape| {
         let mut baseline = evaluate(&shape.case(None).input());

@@ -8,9 +8,9 @@ use crate::api::SourceId::{
 };
 use crate::api::{Finding, Moment, Reason, SourceId, Status};
 use crate::config::Settings;
-use crate::gates::support::drain::testing::pod;
 use crate::gates::support::follow_up::selections;
 use crate::gates::testing::{World, dns_endpoint};
+use crate::testing::pod;
 
 fn world() -> World {
     let mut world = World::healthy();

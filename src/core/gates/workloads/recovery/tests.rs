@@ -6,9 +6,9 @@ use super::*;
 use crate::api::SourceId::{ReplicaSets, StatefulSets, TargetPods, WorkloadPods};
 use crate::api::{Moment, Status};
 use crate::facts::Observation;
-use crate::gates::support::drain::testing::pod;
 use crate::gates::testing::{Case, World, ago, known};
 use crate::gates::workloads::GATE;
+use crate::testing::pod;
 
 fn replica_set(name: &str, replicas: i64) -> Value {
     json!({

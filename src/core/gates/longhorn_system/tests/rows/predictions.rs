@@ -3,8 +3,8 @@
 use super::*;
 use crate::config::Settings;
 use crate::facts::Observation;
-use crate::gates::support::drain::testing::{daemon, daemon_set, pod};
 use crate::gates::testing::longhorn::instance_manager_budget;
+use crate::testing::{daemon, daemon_set, pod};
 
 const GIB: i64 = 1 << 30;
 const STAYS: Reason = Reason::LonghornEngineStays;
