@@ -29,11 +29,6 @@ impl Clock {
     }
 }
 
-/// Monotonic time, for measuring durations.
-pub fn monotonic() -> Instant {
-    Instant::now()
-}
-
 /// Sleeps in virtual time. All sleeps of the simulated cluster use this function. Under paused time, no real time
 /// passes.
 #[expect(clippy::disallowed_methods, reason = "the simulated cluster models the external delays that maint waits for")]

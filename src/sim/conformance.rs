@@ -2,6 +2,8 @@
 //! server and a real kube-apiserver. Each case sends raw requests through a `kube::Client` to check status codes,
 //! headers and bodies.
 //!
+//! Only tests compile it. `tests/cluster` includes these files, so they may use nothing of this crate but `clock`.
+//!
 //! All cases were run against kube-apiserver 1.34.4, with and without kube-controller-manager.
 
 mod custom;
@@ -17,7 +19,7 @@ mod watches;
 use std::future::Future;
 use std::pin::Pin;
 
-pub use probe::{Failure, Probe, Reply};
+use probe::{Failure, Probe, Reply};
 
 /// What the suite may use.
 #[derive(Debug, Clone)]
@@ -107,43 +109,4 @@ pub async fn run_all(client: kube::Client, capabilities: &Capabilities) -> Vec<(
         }
     }
     found
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::apiserver::http::Cluster;
-    use crate::clock::Clock;
-    use serde_json::json;
-
-    #[tokio::test(start_paused = true)]
-    async fn fake_api_server_conforms() {
-        let clock = Clock::starting_at("2026-11-30T02:00:00Z".parse().expect("a time"));
-        let cluster = Cluster::new(1, clock, 1);
-        {
-            let mut inner = cluster.lock();
-            for object in [
-                json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "conformance"}}),
-                json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "labels": {"kubernetes.io/hostname": "n1"}}, "spec": {},
-                    "status": {"conditions": [{"type": "Ready", "status": "True"}]}}),
-            ] {
-                inner.store.seed(object, clock.now());
-            }
-        }
-        let capabilities = Capabilities {
-            namespace: "conformance".to_owned(),
-            node: Some("n1".to_owned()),
-            pods: true,
-            namespaces: true,
-            definitions: true,
-            compacted_revision: Some(1),
-        };
-        let found = run_all(cluster.client(0, "conformance"), &capabilities).await;
-        let failed: Vec<_> = found.iter().filter(|(_, result)| result.is_err()).collect();
-        assert!(failed.is_empty(), "{failed:#?}");
-        assert!(found.len() >= 40, "{}", found.len());
-        // Names are used as label values, which are limited to 63 characters.
-        assert!(found.iter().all(|(name, _)| name.len() <= 63));
-        println!("figure conformance.behaviours {} count", found.len());
-    }
 }

@@ -7,7 +7,8 @@ pub mod apiserver;
 pub mod batch;
 pub mod clock;
 pub mod cluster;
-pub mod conformance;
+#[cfg(test)]
+mod conformance;
 pub mod demo;
 pub mod fakes;
 pub mod faults;

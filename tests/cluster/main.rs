@@ -10,6 +10,11 @@
 )]
 
 mod cases;
+// The simulator compiles this suite only for its own tests.
+#[path = "../../src/sim"]
+mod sim {
+    pub mod conformance;
+}
 
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,6 +23,7 @@ use std::time::{Duration, Instant};
 use anyhow::anyhow;
 use libtest_mimic::{Arguments, Failed, Trial};
 use maint_cluster::{drain, harness};
+use maint_sim::clock;
 
 use cases::Case;
 use harness::Cluster;

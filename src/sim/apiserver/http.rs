@@ -182,6 +182,7 @@ impl Cluster {
     }
 
     /// The hash over the trace so far.
+    #[cfg(test)]
     pub fn trace_hash(&self) -> u64 {
         self.lock().trace.hash()
     }

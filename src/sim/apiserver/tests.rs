@@ -15,6 +15,7 @@ use super::proxy::KubeletPath;
 use super::{Context, ObjectKey, object};
 use crate::clock::Clock;
 use crate::cluster::fixture;
+use crate::conformance::{Capabilities, run_all};
 use crate::faults::{Chances, Fault, FaultKind, Faults};
 
 fn cluster() -> Arc<Cluster> {
@@ -22,6 +23,28 @@ fn cluster() -> Arc<Cluster> {
     let cluster = Cluster::new(1, clock, 3);
     fixture::three_servers(&mut cluster.lock(), 1, clock.now());
     cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn fake_api_server_conforms() {
+    let cluster = cluster();
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "conformance"}});
+    cluster.lock().store.seed(namespace, cluster.clock().now());
+    let capabilities = Capabilities {
+        namespace: "conformance".to_owned(),
+        node: Some("n1".to_owned()),
+        pods: true,
+        namespaces: true,
+        definitions: true,
+        compacted_revision: Some(1),
+    };
+    let found = run_all(cluster.client(0, "conformance"), &capabilities).await;
+    let failed: Vec<_> = found.iter().filter(|(_, result)| result.is_err()).collect();
+    assert!(failed.is_empty(), "{failed:#?}");
+    assert!(found.len() >= 40, "{}", found.len());
+    // Names are used as label values, which are limited to 63 characters.
+    assert!(found.iter().all(|(name, _)| name.len() <= 63));
+    println!("figure conformance.behaviours {} count", found.len());
 }
 
 async fn send(client: &kube::Client, method: &str, path: &str, upgrade: bool) -> (u16, bool, String) {

@@ -247,9 +247,9 @@ async fn evict_of_a_pending_pod_asks_not_even_two_budgets(probe: &Probe) -> Resu
 
 async fn evict_of_a_pending_pod_with_another_uid_is_409_after_10_s(probe: &Probe) -> Result<(), Failure> {
     create_pod(probe, &probe.name).await?;
-    let started = crate::clock::monotonic();
+    let started = tokio::time::Instant::now();
     evict_with_wrong_uid(probe, &probe.name).await?.status(409, "Conflict")?;
-    let took = crate::clock::monotonic().duration_since(started).as_secs();
+    let took = started.elapsed().as_secs();
     equal("it took about 10 s", &(9..=14).contains(&took), &true)?;
     clean_up(probe, &[&probe.name], &[]).await
 }

@@ -125,6 +125,7 @@ impl<'a> Person<'a> {
     }
 
     /// Acts like `maint notify test`, without waiting for the result.
+    #[cfg(test)]
     pub async fn request_notify_test(&self, id: &str) {
         let request = json!({"id": id, "by": self.name, "at": Time::from(self.sim.cluster.clock().now())});
         while self.requests.set_control(maint_core::api::names::NOTIFY_TEST_KEY, Some(&request)).await.is_err() {

@@ -76,6 +76,7 @@ impl FakeReceiver {
     }
 
     /// Delays each request, and each response, by this time.
+    #[cfg(test)]
     pub fn set_latency(&self, latency: Duration) {
         self.lock().latency = latency;
     }

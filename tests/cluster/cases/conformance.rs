@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use maint_sim::conformance::{Capabilities, run_all};
 
 use super::{Case, case};
 use crate::harness::{Cluster, node_name};
+use crate::sim::conformance::{Capabilities, run_all};
 
 /// The minimum number of behaviors that must be tested.
 const MIN_BEHAVIORS: usize = 110;

@@ -98,6 +98,7 @@ impl Volume {
     }
 
     /// Deletes the replica on a node.
+    #[cfg(test)]
     pub fn delete_replica(&mut self, node: &str) {
         self.replicas.by_node.remove(node);
     }
