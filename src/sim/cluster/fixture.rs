@@ -30,6 +30,17 @@ pub fn node(name: &str, address: &str, server: bool, boot_id: &str, now: Timesta
                 condition("PIDPressure", "False", "KubeletHasSufficientPID")]}})
 }
 
+/// A Lease that its holder renewed now, or that was released.
+pub fn lease(namespace: &str, name: &str, holder: Option<&str>, now: Timestamp) -> Value {
+    let spec = match holder {
+        Some(holder) => json!({"holderIdentity": holder, "leaseDurationSeconds": 15, "leaseTransitions": 1,
+            "renewTime": crate::apiserver::object::micros(now)}),
+        None => json!({"leaseDurationSeconds": 30, "leaseTransitions": 3}),
+    };
+    json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": {"name": name, "namespace": namespace}, "spec": spec})
+}
+
 fn kind(name: &str, resource: &str) -> Kind {
     Kind {
         group: "maint.dev".to_owned(),

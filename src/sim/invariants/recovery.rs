@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::handover::{CheckAt, MAX_LATENCY, missed_blockers};
+use super::handover::{CheckAt, MAX_LATENCY, is_only_node, missed_blockers};
 use super::views::{self, all, changes, label, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
@@ -180,7 +180,7 @@ fn is_last_replica(objects: &Objects, set: &ObjectKey, pod: &Value) -> bool {
     let is_unschedulable =
         |other: &Value| object::condition(other, "PodScheduled").is_some_and(|one| one["reason"] == "Unschedulable");
     let is_bound = objects.get(set).is_some_and(|set| set.at("/spec/template/spec/nodeName").is_some());
-    let can_move = !is_bound && all(objects, "", "nodes").count() > 1;
+    let can_move = !is_bound && !is_only_node(objects);
     desired > Some(1) && can_move && !has_budget && !others.any(|other| is_serving(other) || is_unschedulable(other))
 }
 

@@ -51,19 +51,9 @@ pub(super) fn mark_verified(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
 pub(super) fn controllers(now: Timestamp) -> [Value; 3] {
     [
         fixture::autoscaler(now),
-        lease("kube-system", "kube-controller-manager", Some("n2"), now),
-        lease("maint", "maint", None, now),
+        fixture::lease("kube-system", "kube-controller-manager", Some("n2"), now),
+        fixture::lease("maint", "maint", None, now),
     ]
-}
-
-fn lease(namespace: &str, name: &str, holder: Option<&str>, now: Timestamp) -> Value {
-    let spec = match holder {
-        Some(holder) => json!({"holderIdentity": holder, "leaseDurationSeconds": 15, "leaseTransitions": 1,
-            "renewTime": object::micros(now)}),
-        None => json!({"leaseDurationSeconds": 30, "leaseTransitions": 3}),
-    };
-    json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
-        "metadata": {"name": name, "namespace": namespace}, "spec": spec})
 }
 
 /// The cluster's timing: fast reboots, and etcd heartbeats every 30s instead of every five minutes.

@@ -53,7 +53,9 @@ impl Condition<'_> {
         let other = random.one_of(["n2", "n3"]);
         match self.kind {
             FaultKind::SchedulerDown => {
-                self.sim.with(|_, inner, now| add_missing(inner, scheduler_lease(now), now));
+                self.sim.with(|_, inner, now| {
+                    add_missing(inner, fixture::lease("kube-system", "kube-scheduler", Some("n2"), now), now)
+                });
                 self.outage(Outage::Scheduler).await;
             }
             FaultKind::ControllersDown => self.outage(Outage::ControllerManager).await,
@@ -186,12 +188,6 @@ fn add_missing(inner: &mut Inner, new: Value, now: Timestamp) {
     if inner.store.object(&key).is_none() {
         inner.store.seed(new, now);
     }
-}
-
-fn scheduler_lease(now: Timestamp) -> Value {
-    json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
-        "metadata": {"name": "kube-scheduler", "namespace": "kube-system"},
-        "spec": {"holderIdentity": "n2", "leaseDurationSeconds": 15, "renewTime": object::micros(now)}})
 }
 
 /// A webhook for new pods in the namespace `default`, and its Service, which has no endpoints.
