@@ -8,15 +8,13 @@ mod drain;
 mod drain_names;
 mod drain_run;
 mod drain_waits;
-mod kured;
 mod kured_faults;
 mod kured_night;
 mod kured_partner;
 mod matrix;
-mod plane;
 mod pod_log;
 mod power;
-mod reboots;
+mod reset;
 mod retention;
 mod run;
 mod run_canary;
@@ -24,7 +22,6 @@ mod run_commands;
 mod run_dns;
 mod run_leaders;
 mod run_users;
-mod tunnels;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -78,14 +75,11 @@ pub const PER_COMMIT: &[&str] = &[
 /// Every case, in the order in which they run.
 pub fn all() -> Vec<Case> {
     [
-        plane::cases(),
         conformance::cases(),
         demo::cases(),
-        tunnels::cases(),
         matrix::cases(),
         check::cases(),
-        reboots::cases(),
-        kured::cases(),
+        reset::cases(),
         run::cases(),
         drain::cases(),
         deploy::cases(),

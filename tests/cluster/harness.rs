@@ -10,7 +10,6 @@ pub mod client;
 pub mod cnpg;
 pub mod control_plane;
 pub mod etcd_voter;
-pub mod fake_prometheus;
 pub mod fault_proxy;
 pub mod kubelet;
 pub mod kured;

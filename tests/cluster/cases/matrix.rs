@@ -10,6 +10,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout};
 
 use super::{Case, case};
+use crate::harness::client::{ApiResponse, Client};
 use crate::harness::control_plane::Stop;
 use crate::harness::net::{NODES, address};
 use crate::harness::proxy::{SLOW, Tunnel};
@@ -18,6 +19,7 @@ use crate::harness::{Cluster, node_name};
 
 pub fn cases() -> Vec<Case> {
     vec![
+        case("matrix::responses_to_the_probes", probe_responses),
         case("matrix::each_path_cut_in_both_ways", each_path),
         case("matrix::row_everything_and_node_down", shapes),
         case("matrix::forbidden_wrong_certificate_and_slow", unusual_responses),
@@ -98,6 +100,47 @@ async fn sweep(cluster: &Cluster, flags: &[&str], exit: i32) -> Result<Report> {
 
 fn paths() -> impl Iterator<Item = (usize, usize)> {
     (1..=NODES).flat_map(|i| (1..=NODES).map(move |j| (i, j)))
+}
+
+/// The status code, whether the API server added its audit ID, and a part of the body.
+type Expected = (u16, bool, &'static str);
+
+fn ensure_response(row: &str, response: &ApiResponse, (code, has_audit_id, part): Expected) -> Result<()> {
+    let fits = response.status == code && response.has_audit_id() == has_audit_id && response.body.contains(part);
+    ensure!(fits, "{row}: {response:?}");
+    Ok(())
+}
+
+/// The real API server's responses to both probes, which maint classifies and the simulator imitates.
+async fn probe_responses(cluster: Arc<Cluster>) -> Result<()> {
+    const REACHED: Expected = (404, false, "404 page not found\n");
+    const HEALTHY: Expected = (200, true, "ok");
+    const BROKEN: Expected = (500, true, "error dialing backend: ");
+    const UNREACHABLE: Expected = (503, true, "error trying to reach service: ");
+    const UNKNOWN: Expected = (404, true, r#"nodes \"worker9\" not found"#);
+    const FORBIDDEN: Expected = (403, true, r#"cannot get resource \"nodes/proxy\""#);
+    let admin = cluster.client(1).await?;
+    let nobody = Client::new(&cluster.kubeconfig_of("nobody"), "case").await?;
+    for (row, client, node, tunnel, is_healthy, fresh, plain) in [
+        ("healthy", &admin, "worker2", Tunnel::Pass, true, REACHED, HEALTHY),
+        ("hidden by the pooled connection", &admin, "worker2", Tunnel::CutKeepingLive, true, BROKEN, HEALTHY),
+        ("cut", &admin, "worker2", Tunnel::Cut, true, BROKEN, UNREACHABLE),
+        ("unhealthy", &admin, "worker2", Tunnel::Pass, false, REACHED, (500, true, "syncloop")),
+        ("unknown node", &admin, "worker9", Tunnel::Pass, true, UNKNOWN, UNKNOWN),
+        ("forbidden", &nobody, "worker2", Tunnel::Pass, true, FORBIDDEN, FORBIDDEN),
+    ] {
+        cluster.cut(1, "worker2", tunnel)?;
+        cluster.set_kubelet_healthy("worker2", is_healthy)?;
+        ensure_response(row, &client.fresh_dial(node).await?, fresh)?;
+        ensure_response(row, &client.plain_healthz(node).await?, plain)?;
+    }
+    // Only the Upgrade header makes the API server dial again.
+    let before = cluster.connects(1, "worker2")?;
+    let pooled = admin.call(http::Method::GET, "/api/v1/nodes/worker2/proxy/maint-probe", &[], None).await?;
+    ensure!(pooled.has_audit_id() && cluster.connects(1, "worker2")? == before, "without the header: {pooled:?}");
+    admin.fresh_dial("worker2").await?;
+    ensure!(cluster.connects(1, "worker2")? > before, "the API server did not dial again");
+    Ok(())
 }
 
 async fn each_path(cluster: Arc<Cluster>) -> Result<()> {

@@ -4,17 +4,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use http::{HeaderMap, Method, Request, StatusCode, Version, header};
+use http::{HeaderMap, Method, Request, StatusCode, header};
 use http_body_util::BodyExt as _;
 use kube::client::Body;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// A complete response from an API server.
 #[derive(Debug)]
 pub struct ApiResponse {
     pub status: StatusCode,
-    pub version: Version,
     pub headers: HeaderMap,
     pub body: String,
 }
@@ -138,12 +137,7 @@ impl Client {
             let (parts, body) = response.into_parts();
             let bytes = body.collect().await?.to_bytes();
             let body = String::from_utf8_lossy(&bytes).into_owned();
-            Ok::<_, anyhow::Error>(ApiResponse {
-                status: parts.status,
-                version: parts.version,
-                headers: parts.headers,
-                body,
-            })
+            Ok::<_, anyhow::Error>(ApiResponse { status: parts.status, headers: parts.headers, body })
         };
         match tokio::time::timeout(self.limit, exchange).await {
             Ok(result) => result.with_context(|| format!("{what}: no response")),
@@ -222,12 +216,6 @@ impl Client {
         let headers: &[(&str, &str)] = if options.is_some() { &[("content-type", "application/json")] } else { &[] };
         let response = self.call(Method::DELETE, path, headers, options).await?;
         if response.status == StatusCode::NOT_FOUND { Ok(()) } else { response.success(path).map(drop) }
-    }
-
-    /// Requests an eviction. 201 means accepted, and 429 means blocked by a budget.
-    pub async fn evict(&self, namespace: &str, pod: &str) -> Result<ApiResponse> {
-        let body = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod, "namespace": namespace } });
-        self.post(&format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction"), &body).await
     }
 
     /// Requests the kubelet's health through this API server, which may reuse a pooled connection.

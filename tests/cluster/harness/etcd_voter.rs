@@ -22,8 +22,6 @@ pub enum Voter {
     Member,
     /// False, `MemberIsLearner`.
     Learner,
-    /// The condition is not updated, so its heartbeat becomes stale.
-    Silent,
 }
 
 /// The desired state of each node's condition.
@@ -53,7 +51,7 @@ impl Voters {
         }
         loop {
             for (i, client) in (1..=NODES).zip(&clients) {
-                if kubelets[i - 1].is_up() && plane.is_server_running(i) && self.state(i) != Voter::Silent {
+                if kubelets[i - 1].is_up() && plane.is_server_running(i) {
                     // A server that is still starting is retried with the next heartbeat.
                     write(client, i, self.state(i)).await.ok();
                 }
@@ -69,7 +67,7 @@ async fn write(client: &Client, node: usize, state: Voter) -> Result<()> {
         Voter::Learner => {
             ("False", "MemberIsLearner", "Node has not been promoted to voting member of the etcd cluster")
         }
-        Voter::Member | Voter::Silent => ("True", "MemberNotLearner", "Node is a voting member of the etcd cluster"),
+        Voter::Member => ("True", "MemberNotLearner", "Node is a voting member of the etcd cluster"),
     };
     let current = client.get(&path).await?;
     let conditions = current["status"]["conditions"].as_array().cloned().unwrap_or_default();

@@ -6,12 +6,12 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use maint_sim::fakes::kured::objects::{Form, NAME, access, daemonset};
+use maint_sim::fakes::kured::objects::{Form, NAME, access};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
@@ -57,29 +57,14 @@ struct Node {
     flags: Vec<String>,
     process: Mutex<Option<Process>>,
     starts: AtomicU64,
-    pid: AtomicU32,
     /// Whether restarts are suspended.
     suspended: AtomicBool,
     down_seconds: u64,
 }
 
 impl Kureds {
-    /// Creates kured's objects in the given form and the processes' credentials. `{node}` in a flag is replaced by the
-    /// node's name. Starts nothing.
-    pub async fn install(cluster: &Arc<Cluster>, form: Form, flags: &[&str], down_seconds: u64) -> Result<Self> {
-        let client = cluster.any_client().await?;
-        for (path, object) in access(form, NAMESPACE) {
-            client.ensure(&path, &object).await?;
-        }
-        let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_string()).collect();
-        let shown: Vec<String> = flags.iter().map(|flag| flag.replace("{node}", "$(KURED_NODE_ID)")).collect();
-        let body = daemonset(form, NAMESPACE, "1.23.0", &shown);
-        client.ensure(DAEMONSET.trim_end_matches("/kured"), &body).await?;
-        Self::processes(cluster, &flags, down_seconds).await
-    }
-
-    /// Like `install` for an existing DaemonSet, so only the account and RBAC are created. The processes get the
-    /// DaemonSet's flags followed by `flags`.
+    /// Creates the account, RBAC and credentials for an existing DaemonSet. The processes get the DaemonSet's flags
+    /// followed by `flags`, in which `{node}` is replaced by the node's name. Starts nothing.
     pub async fn from_daemonset(cluster: &Arc<Cluster>, flags: &[&str], down_seconds: u64) -> Result<Self> {
         let client = cluster.any_client().await?;
         for (path, object) in access(Form::Manifest, NAMESPACE) {
@@ -90,11 +75,6 @@ impl Kureds {
         let strings = |key: &str| container[key].as_array().cloned().unwrap_or_default();
         let mut all: Vec<String> = strings("command").into_iter().skip(1).chain(strings("args")).map(flag_of).collect();
         all.extend(flags.iter().map(|flag| (*flag).to_string()));
-        Self::processes(cluster, &all, down_seconds).await
-    }
-
-    async fn processes(cluster: &Arc<Cluster>, flags: &[String], down_seconds: u64) -> Result<Self> {
-        let client = cluster.any_client().await?;
         let mut nodes = Vec::new();
         for index in 1..=NODES {
             let folder = cluster.folder().join(format!("kured-{index}"));
@@ -104,11 +84,10 @@ impl Kureds {
             let mut node = Node {
                 cluster: cluster.clone(),
                 index,
-                flags: flags.iter().map(|flag| flag.replace("{node}", &node_name(index))).collect(),
+                flags: all.iter().map(|flag| flag.replace("{node}", &node_name(index))).collect(),
                 folder,
                 process: Mutex::default(),
                 starts: AtomicU64::new(0),
-                pid: AtomicU32::new(0),
                 suspended: AtomicBool::new(false),
                 down_seconds,
             };
@@ -196,11 +175,6 @@ impl Kureds {
         Ok(self.node(name)?.starts.load(Ordering::Relaxed))
     }
 
-    /// The id of a node's process.
-    pub fn pid(&self, name: &str) -> Result<u32> {
-        Ok(self.node(name)?.pid.load(Ordering::Relaxed))
-    }
-
     /// The combined log of a node's kured processes.
     pub fn log(&self, name: &str) -> Result<String> {
         let node = self.node(name)?;
@@ -232,14 +206,7 @@ async fn token(client: &Client) -> Result<String> {
     response["status"]["token"].as_str().map(str::to_string).context("no token in the response")
 }
 
-/// The current lock, or `None` if it is free.
-pub async fn lock(client: &Client) -> Result<Option<Value>> {
-    let daemonset = client.get(DAEMONSET).await?;
-    let text = daemonset["metadata"]["annotations"][LOCK].as_str();
-    text.map(|text| serde_json::from_str(text).context("the lock is not valid JSON")).transpose()
-}
-
-/// Deletes what `install` created.
+/// Deletes kured's DaemonSet, account and RBAC.
 pub async fn remove(client: &Client) -> Result<()> {
     client.delete(DAEMONSET, Some(&json!({ "propagationPolicy": "Background" }))).await?;
     for (path, _) in access(Form::Manifest, NAMESPACE) {
@@ -297,7 +264,6 @@ impl Node {
             arguments,
         };
         let process = Process::spawn(&spec, &self.cluster.run)?;
-        self.pid.store(process.id(), Ordering::Relaxed);
         self.starts.fetch_add(1, Ordering::Relaxed);
         *self.lock() = Some(process);
         Ok(())

@@ -74,7 +74,6 @@ pub struct Longhorn {
 #[derive(Default)]
 struct Desired {
     volumes: BTreeMap<String, (Volume, String)>,
-    settings: BTreeMap<String, String>,
 }
 
 impl Longhorn {
@@ -97,12 +96,6 @@ impl Longhorn {
             bail!("no volume {volume}; there are {}", VOLUMES.map(|(name, _)| name).join(", "));
         }
         self.lock().volumes.insert(volume.to_string(), (state, now()));
-        self.apply(client).await
-    }
-
-    /// Changes a setting, such as `node-drain-policy`.
-    pub async fn set_setting(&self, client: &Client, name: &str, value: &str) -> Result<()> {
-        self.lock().settings.insert(name.to_string(), value.to_string());
         self.apply(client).await
     }
 
@@ -132,7 +125,7 @@ impl Longhorn {
                     .push(attachment(name, if volume == Volume::Faulted { 0 } else { attached }));
                 desired.entry("replicas").or_default().extend(parts.replicas);
             }
-            desired.insert("settings", settings(&state.settings));
+            desired.insert("settings", settings());
         }
         desired.insert("nodes", (1..=NODES).map(node).collect());
         let detached: Vec<String> = {
@@ -386,10 +379,8 @@ fn attachment(volume: &str, attached: usize) -> Value {
     })
 }
 
-fn settings(changed: &BTreeMap<String, String>) -> Vec<Value> {
-    let mut values: BTreeMap<String, String> =
-        SETTINGS.map(|(name, value)| (name.to_string(), value.to_string())).into();
-    values.extend(changed.clone());
+fn settings() -> Vec<Value> {
+    let values: BTreeMap<String, String> = SETTINGS.map(|(name, value)| (name.to_string(), value.to_string())).into();
     let object = |(name, value)| json!({ "metadata": { "name": name, "namespace": NAMESPACE }, "value": value, "status": { "applied": true } });
     values.into_iter().map(object).collect()
 }

@@ -221,19 +221,9 @@ impl Cluster {
         self.plane.freeze_server(i, false);
     }
 
-    /// Whether the process of API server `i` exists, frozen or not.
-    pub fn is_apiserver_running(&self, i: usize) -> bool {
-        self.plane.is_server_running(i)
-    }
-
     /// Puts a Longhorn volume into a state.
     pub async fn set_volume(&self, volume: &str, state: Volume) -> Result<()> {
         self.longhorn.set(&self.any_client().await?, volume, state).await
-    }
-
-    /// Changes a Longhorn setting.
-    pub async fn set_longhorn_setting(&self, name: &str, value: &str) -> Result<()> {
-        self.longhorn.set_setting(&self.any_client().await?, name, value).await
     }
 }
 

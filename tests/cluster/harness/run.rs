@@ -81,20 +81,9 @@ impl Drop for RunFolder {
 
 /// The parent of all run directories: under the build directory, or under the temporary directory if that path is too
 /// long for sockets.
-pub fn base(target: &Path) -> PathBuf {
+fn base(target: &Path) -> PathBuf {
     let base = target.join("cluster-run");
     if base.as_os_str().len() + 12 > MAX_PATH_BYTES { std::env::temp_dir().join("maint-cluster-run") } else { base }
-}
-
-/// The control sockets of runs that are alive.
-pub fn live_sockets(target: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(base(target)) else { return Vec::new() };
-    let folders = entries.flatten().map(|entry| entry.path());
-    folders
-        .filter(|folder| is_owner_running(folder) == Some(true))
-        .map(|folder| folder.join("control.sock"))
-        .filter(|s| s.exists())
-        .collect()
 }
 
 /// Whether the process that created the directory is running. `None` if there is no valid owner file.
