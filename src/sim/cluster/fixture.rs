@@ -125,6 +125,12 @@ pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3]
     ]
 }
 
+/// A Longhorn setting.
+pub fn longhorn_setting(name: &str, value: &str) -> Value {
+    json!({"apiVersion": "longhorn.io/v1beta2", "kind": "Setting", "value": value,
+        "metadata": {"name": name, "namespace": LONGHORN_NAMESPACE}})
+}
+
 /// A Longhorn VolumeAttachment, as requested by the CSI driver.
 pub fn longhorn_attachment(volume: &str, node: &str) -> Value {
     json!({"apiVersion": "longhorn.io/v1beta2", "kind": "VolumeAttachment",

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Result, bail};
+use jiff::Timestamp;
+use maint_sim::apiserver::object;
+use maint_sim::cluster::fixture;
 use serde_json::{Value, json};
 
 use super::client::Client;
@@ -11,11 +14,10 @@ use super::net::NODES;
 use super::{node_name, now, objects, wait};
 
 /// Longhorn's namespace.
-pub const NAMESPACE: &str = "longhorn-system";
+pub const NAMESPACE: &str = fixture::LONGHORN_NAMESPACE;
 const GROUP: &str = "/apis/longhorn.io/v1beta2/namespaces/longhorn-system";
 /// When all objects were created and became healthy.
 const LONG_AGO: &str = "2026-01-01T00:00:00Z";
-const SIZE: &str = "10737418240";
 
 /// Plural and kind of each CRD.
 const KINDS: [(&str, &str); 13] = [
@@ -47,8 +49,8 @@ const SETTINGS: [(&str, &str); 10] = [
     ("current-longhorn-version", "v1.9.2"),
 ];
 
-/// The volumes, with the node each is attached to (0 = detached).
-pub const VOLUMES: [(&str, usize); 3] = [("pvc-home", 1), ("pvc-media", 2), ("pvc-archive", 0)];
+/// The volumes, with the node each is attached to.
+const VOLUMES: [(&str, Option<usize>); 3] = [("pvc-home", Some(1)), ("pvc-media", Some(2)), ("pvc-archive", None)];
 
 /// The state of a volume. The number is the node (from 1) of the affected replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,15 +67,13 @@ pub enum Volume {
     Faulted,
 }
 
-/// The desired volume states and settings. Each change is written to the API.
+/// The volumes that a case has changed, with the time of the change.
+type States = BTreeMap<String, (Volume, String)>;
+
+/// The desired volume states. Each change is written to the API.
 #[derive(Clone, Default)]
 pub struct Longhorn {
-    desired: Arc<Mutex<Desired>>,
-}
-
-#[derive(Default)]
-struct Desired {
-    volumes: BTreeMap<String, (Volume, String)>,
+    states: Arc<Mutex<States>>,
 }
 
 impl Longhorn {
@@ -95,52 +95,29 @@ impl Longhorn {
         if !VOLUMES.iter().any(|(name, _)| *name == volume) {
             bail!("no volume {volume}; there are {}", VOLUMES.map(|(name, _)| name).join(", "));
         }
-        self.lock().volumes.insert(volume.to_string(), (state, now()));
+        self.lock().insert(volume.to_string(), (state, now()));
         self.apply(client).await
     }
 
     /// Restores healthy volumes and default settings.
     pub async fn reset(&self, client: &Client) -> Result<()> {
-        *self.lock() = Desired::default();
+        self.lock().clear();
         self.apply(client).await
     }
 
-    fn lock(&self) -> MutexGuard<'_, Desired> {
-        self.desired.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, States> {
+        self.states.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn apply(&self, client: &Client) -> Result<()> {
-        let mut desired: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
-        {
-            let state = self.lock();
-            for (name, attached) in VOLUMES {
-                let (volume, since) =
-                    state.volumes.get(name).cloned().unwrap_or((Volume::Healthy, LONG_AGO.to_string()));
-                let parts = Parts::new(name, attached, volume, &since);
-                desired.entry("volumes").or_default().push(parts.volume);
-                desired.entry("engines").or_default().push(parts.engine);
-                desired
-                    .entry("volumeattachments")
-                    .or_default()
-                    .push(attachment(name, if volume == Volume::Faulted { 0 } else { attached }));
-                desired.entry("replicas").or_default().extend(parts.replicas);
-            }
-            desired.insert("settings", settings());
-        }
-        desired.insert("nodes", (1..=NODES).map(node).collect());
-        let detached: Vec<String> = {
-            let state = self.lock();
-            let faulted = state.volumes.iter().filter(|(_, (volume, _))| *volume == Volume::Faulted);
-            faulted.map(|(name, _)| name.clone()).collect()
-        };
-        desired.insert("instancemanagers", (1..=NODES).map(|node| instance_manager(node, &detached)).collect());
-        for node in 1..=NODES {
-            client
-                .ensure(&format!("/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets"), &budget(node))
-                .await?;
+        let all = installation(&self.lock())?;
+        let of_kind = |kind: &str| all.iter().filter(|object| object["kind"] == kind).cloned().collect::<Vec<_>>();
+        // They block nothing here, because no instance manager's pod runs.
+        for budget in of_kind("PodDisruptionBudget") {
+            client.ensure(&format!("/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets"), &budget).await?;
         }
         for (plural, kind) in KINDS {
-            sync(client, plural, kind, desired.remove(plural).unwrap_or_default()).await?;
+            sync(client, plural, of_kind(kind)).await?;
         }
         Ok(())
     }
@@ -164,15 +141,13 @@ pub async fn remove(client: &Client) -> Result<()> {
 }
 
 /// Reconciles the objects of one kind, skipping those that are up to date.
-async fn sync(client: &Client, plural: &str, kind: &str, desired: Vec<Value>) -> Result<()> {
+async fn sync(client: &Client, plural: &str, desired: Vec<Value>) -> Result<()> {
     let path = format!("{GROUP}/{plural}");
     let mut present: BTreeMap<String, Value> = BTreeMap::new();
     for object in client.list(&path).await? {
         present.insert(object["metadata"]["name"].as_str().unwrap_or("").to_string(), object);
     }
     for mut object in desired {
-        object["apiVersion"] = "longhorn.io/v1beta2".into();
-        object["kind"] = kind.into();
         let name = object["metadata"]["name"].as_str().unwrap_or("").to_string();
         let old = present.remove(&name);
         if old
@@ -224,175 +199,73 @@ pub fn paths() -> impl Iterator<Item = String> {
     KINDS.iter().map(|(plural, _)| format!("{GROUP}/{plural}"))
 }
 
-/// A volume with its engine and replicas.
-struct Parts {
-    volume: Value,
-    engine: Value,
-    replicas: Vec<Value>,
-}
-
-impl Parts {
-    fn new(name: &str, attached: usize, state: Volume, since: &str) -> Self {
-        let attached = if state == Volume::Faulted { 0 } else { attached };
-        let places: Vec<usize> = match state {
-            Volume::SingleReplica(node) => vec![node],
-            _ => (1..=NODES).collect(),
-        };
-        Self {
-            volume: volume(name, attached, state, since, places.len()),
-            engine: engine(name, attached, state, &places),
-            replicas: places.iter().map(|node| replica(name, *node, attached, state, since)).collect(),
+/// Every object of the installation: the simulator's healthy ones, with the volumes in these states.
+fn installation(states: &States) -> Result<Vec<Value>> {
+    let long_ago = LONG_AGO.parse()?;
+    let mut all = Vec::new();
+    let mut engines: BTreeMap<usize, Vec<String>> = BTreeMap::new();
+    for (name, attached) in VOLUMES {
+        let (state, since) =
+            states.get(name).map_or((Volume::Healthy, LONG_AGO), |(state, since)| (*state, since.as_str()));
+        let attached = attached.filter(|_| state != Volume::Faulted);
+        all.extend(volume(name, attached, state, since, long_ago));
+        if let Some(node) = attached {
+            engines.entry(node).or_default().push(format!("{name}-e-0"));
         }
     }
+    for node in 1..=NODES {
+        let engines: Vec<&str> = engines.get(&node).into_iter().flatten().map(String::as_str).collect();
+        all.extend(fixture::longhorn_node(&node_name(node), &engines, long_ago));
+    }
+    all.extend(SETTINGS.map(|(name, value)| fixture::longhorn_setting(name, value)));
+    Ok(all)
 }
 
-fn volume(name: &str, attached: usize, state: Volume, since: &str, replicas: usize) -> Value {
-    let robustness = match state {
-        Volume::Faulted => "faulted",
-        // Detached + unknown is the normal resting state.
-        _ if attached == 0 => "unknown",
-        Volume::Rebuilding(_) | Volume::Waiting(_) => "degraded",
-        Volume::Healthy | Volume::SingleReplica(_) => "healthy",
+/// A volume with its engine, its replicas and its VolumeAttachment.
+fn volume(name: &str, attached: Option<usize>, state: Volume, since: &str, created: Timestamp) -> Vec<Value> {
+    let nodes: Vec<String> = match state {
+        Volume::SingleReplica(node) => vec![node_name(node)],
+        _ => (1..=NODES).map(node_name).collect(),
     };
-    let degraded_at = if robustness == "degraded" { since } else { "" };
-    let node = if attached == 0 { String::new() } else { node_name(attached) };
-    json!({
-        "metadata": { "name": name, "namespace": NAMESPACE },
-        "spec": { "numberOfReplicas": replicas, "nodeID": node, "dataEngine": "v1", "accessMode": "rwo", "dataLocality": "disabled",
-            "Standby": false, "size": SIZE, "migrationNodeID": "", "offlineRebuilding": "ignored" },
-        "status": {
-            "state": if attached == 0 { "detached" } else { "attached" }, "robustness": robustness, "currentNodeID": node,
-            "lastDegradedAt": degraded_at, "restoreRequired": false, "restoreInitiated": false, "expansionRequired": false,
-            "shareState": "", "cloneStatus": { "state": "" },
-            "kubernetesStatus": { "namespace": "default", "pvcName": name.trim_start_matches("pvc-"), "workloadsStatus": null },
-            "conditions": [
-                { "type": "Scheduled", "status": "True", "reason": "", "message": "", "lastProbeTime": "", "lastTransitionTime": LONG_AGO },
-                { "type": "Restore", "status": "False", "reason": "", "message": "", "lastProbeTime": "", "lastTransitionTime": LONG_AGO },
-            ],
-        },
-    })
-}
-
-fn engine(name: &str, attached: usize, state: Volume, places: &[usize]) -> Value {
-    let (mut modes, mut addresses, mut rebuilds) = (json!({}), json!({}), json!({}));
-    for node in places.iter().filter(|_| attached != 0) {
-        let replica = replica_name(name, *node);
-        match state {
-            Volume::Waiting(failed) if failed == *node => continue,
-            Volume::Rebuilding(new) if new == *node => {
-                modes[&replica] = "WO".into();
-                rebuilds[format!("tcp://{}", replica_address(*node))] = json!({ "isRebuilding": true, "progress": 42,
-                    "state": "in_progress", "error": "", "fromReplicaAddress": format!("tcp://{}", replica_address(node % NODES + 1)) });
+    let node = attached.map(node_name).unwrap_or_default();
+    let mut all = fixture::volume(name, &nodes.iter().map(String::as_str).collect::<Vec<_>>(), created);
+    all.push(fixture::longhorn_attachment(name, &node));
+    let [volume, engine, replicas @ .., attachment] = all.as_mut_slice() else { return all };
+    volume["spec"]["nodeID"] = json!(node);
+    volume["status"]["currentNodeID"] = json!(node);
+    engine["spec"]["nodeID"] = json!(node);
+    if let Volume::Rebuilding(index) | Volume::Waiting(index) = state {
+        volume["status"]["robustness"] = json!("degraded");
+        volume["status"]["lastDegradedAt"] = json!(since);
+        let (replica, status) = (&mut replicas[index - 1], &mut engine["status"]);
+        let replica_name = object::name(replica).to_owned();
+        replica["spec"]["healthyAt"] = json!("");
+        if state == Volume::Rebuilding(index) {
+            let address = format!("tcp://{}:10000", node_name(index));
+            status["replicaModeMap"][&replica_name] = json!("WO");
+            status["rebuildStatus"][address] = json!({ "isRebuilding": true, "progress": 42 });
+        } else {
+            replica["spec"]["failedAt"] = json!(since);
+            replica["status"]["currentState"] = json!("stopped");
+            object::map(status, "replicaModeMap").remove(&replica_name);
+            object::map(status, "currentReplicaAddressMap").remove(&replica_name);
+        }
+    }
+    if attached.is_none() {
+        let is_faulted = state == Volume::Faulted;
+        volume["status"]["state"] = json!("detached");
+        // Detached and unknown is the normal resting state.
+        volume["status"]["robustness"] = json!(if is_faulted { "faulted" } else { "unknown" });
+        engine["status"]["currentState"] = json!("stopped");
+        engine["status"]["replicaModeMap"] = json!({});
+        engine["status"]["currentReplicaAddressMap"] = json!({});
+        attachment["spec"]["attachmentTickets"] = json!({});
+        for replica in replicas {
+            replica["status"]["currentState"] = json!("stopped");
+            if is_faulted {
+                replica["spec"]["failedAt"] = json!(since);
             }
-            _ => modes[&replica] = "RW".into(),
         }
-        addresses[&replica] = replica_address(*node).into();
     }
-    let node = if attached == 0 { String::new() } else { node_name(attached) };
-    json!({
-        "metadata": { "name": format!("{name}-e-0"), "namespace": NAMESPACE, "labels": { "longhornvolume": name, "longhornnode": node } },
-        "spec": { "volumeName": name, "nodeID": node, "active": true, "desireState": if attached == 0 { "stopped" } else { "running" },
-            "volumeSize": SIZE, "dataEngine": "v1" },
-        "status": {
-            "currentState": if attached == 0 { "stopped" } else { "running" }, "currentSize": SIZE, "isExpanding": false,
-            "lastExpansionError": "", "instanceManagerName": if attached == 0 { String::new() } else { manager_name(attached) },
-            "replicaModeMap": modes, "currentReplicaAddressMap": addresses, "rebuildStatus": rebuilds, "restoreStatus": {},
-            "purgeStatus": {}, "backupStatus": {}, "cloneStatus": {}, "conditions": [],
-        },
-    })
-}
-
-fn replica(name: &str, node: usize, attached: usize, state: Volume, since: &str) -> Value {
-    let (healthy_at, failed_at) = match state {
-        Volume::Waiting(failed) if failed == node => ("", since),
-        Volume::Rebuilding(new) if new == node => ("", ""),
-        Volume::Faulted => (LONG_AGO, since),
-        _ => (LONG_AGO, ""),
-    };
-    let running = attached != 0 && failed_at.is_empty();
-    json!({
-        "metadata": { "name": replica_name(name, node), "namespace": NAMESPACE,
-            "labels": { "longhornvolume": name, "longhornnode": node_name(node), "longhorndiskuuid": format!("disk-{node}") } },
-        "spec": { "volumeName": name, "nodeID": node_name(node), "diskID": format!("disk-{node}"), "engineName": format!("{name}-e-0"),
-            "active": true, "desireState": if running { "running" } else { "stopped" }, "healthyAt": healthy_at, "failedAt": failed_at,
-            "lastHealthyAt": LONG_AGO, "lastFailedAt": failed_at, "rebuildRetryCount": 0, "evictionRequested": false,
-            "hardNodeAffinity": "", "dataEngine": "v1", "volumeSize": SIZE },
-        "status": { "currentState": if running { "running" } else { "stopped" },
-            "instanceManagerName": if running { manager_name(node) } else { String::new() }, "conditions": [] },
-    })
-}
-
-fn node(i: usize) -> Value {
-    let good = |kind: &str| json!({ "type": kind, "status": "True", "reason": "", "message": "", "lastProbeTime": "", "lastTransitionTime": LONG_AGO });
-    let kinds =
-        ["Ready", "Schedulable", "MountPropagation", "RequiredPackages", "NFSClientInstalled", "KernelModulesLoaded"];
-    let (conditions, disk_conditions) = (kinds.map(good), ["Ready", "Schedulable"].map(good));
-    let replicas: BTreeMap<_, _> =
-        VOLUMES.iter().map(|(name, _)| (replica_name(name, i), 10_737_418_240_u64)).collect();
-    let disk = json!({ "path": "/var/lib/longhorn/", "allowScheduling": true, "evictionRequested": false, "storageReserved": 0, "tags": [] });
-    json!({
-        "metadata": { "name": node_name(i), "namespace": NAMESPACE },
-        "spec": { "name": node_name(i), "allowScheduling": true, "evictionRequested": false, "disks": { "disk-1": disk }, "tags": [] },
-        "status": { "conditions": conditions, "autoEvicting": false, "diskStatus": { "disk-1": {
-            "diskUUID": format!("disk-{i}"), "diskPath": "/var/lib/longhorn/", "conditions": disk_conditions, "scheduledReplica": replicas,
-            "storageAvailable": 150_000_000_000_u64, "storageMaximum": 200_000_000_000_u64, "storageScheduled": 32_212_254_720_u64 } } },
-    })
-}
-
-fn instance_manager(i: usize, detached: &[String]) -> Value {
-    let running = json!({ "status": { "state": "running" } });
-    let volumes = || VOLUMES.iter().filter(|(name, _)| !detached.iter().any(|gone| gone == name));
-    let engines: BTreeMap<_, _> = volumes()
-        .filter(|(_, attached)| *attached == i)
-        .map(|(name, _)| (format!("{name}-e-0"), running.clone()))
-        .collect();
-    let replicas: BTreeMap<_, _> = volumes()
-        .filter(|(_, attached)| *attached != 0)
-        .map(|(name, _)| (replica_name(name, i), running.clone()))
-        .collect();
-    json!({
-        "metadata": { "name": manager_name(i), "namespace": NAMESPACE, "labels": { "longhorn.io/component": "instance-manager",
-            "longhorn.io/node": node_name(i), "longhorn.io/instance-manager-type": "aio", "longhorn.io/data-engine": "v1" } },
-        "spec": { "nodeID": node_name(i), "type": "aio", "dataEngine": "v1", "image": "longhorn-instance-manager:test" },
-        "status": { "currentState": "running", "ownerID": node_name(i), "ip": format!("10.42.{i}.9"), "instanceEngines": engines, "instanceReplicas": replicas,
-            "conditions": [] },
-    })
-}
-
-/// The budget that protects an instance manager. It blocks nothing here, because no such pod runs.
-fn budget(i: usize) -> Value {
-    let labels = json!({ "longhorn.io/component": "instance-manager", "longhorn.io/node": node_name(i) });
-    json!({
-        "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-        "metadata": { "name": manager_name(i), "namespace": NAMESPACE },
-        "spec": { "minAvailable": 1, "selector": { "matchLabels": labels } },
-    })
-}
-
-/// Longhorn's VolumeAttachment as its CSI driver requests it. A detached volume has no ticket.
-fn attachment(volume: &str, attached: usize) -> Value {
-    let ticket = |node: usize| json!({ "csi": { "id": "csi", "type": "csi-attacher", "nodeID": node_name(node), "generation": 0 } });
-    json!({
-        "metadata": { "name": volume, "namespace": NAMESPACE },
-        "spec": { "volume": volume, "attachmentTickets": if attached == 0 { json!({}) } else { ticket(attached) } },
-        "status": { "attachmentTicketStatuses": {} },
-    })
-}
-
-fn settings() -> Vec<Value> {
-    let values: BTreeMap<String, String> = SETTINGS.map(|(name, value)| (name.to_string(), value.to_string())).into();
-    let object = |(name, value)| json!({ "metadata": { "name": name, "namespace": NAMESPACE }, "value": value, "status": { "applied": true } });
-    values.into_iter().map(object).collect()
-}
-
-fn replica_name(volume: &str, node: usize) -> String {
-    format!("{volume}-r-{node}")
-}
-
-fn replica_address(node: usize) -> String {
-    format!("10.42.{node}.9:10000")
-}
-
-fn manager_name(i: usize) -> String {
-    format!("instance-manager-{i}")
+    all
 }

@@ -98,12 +98,8 @@ fn manager_pod(node: &str) -> Value {
 
 fn settings(longhorn: &Longhorn) -> [Value; 2] {
     let wait = longhorn.settings.replenishment.as_secs().to_string();
-    [("node-drain-policy", longhorn.settings.policy.as_str()), ("replica-replenishment-wait-interval", &wait)].map(
-        |(name, value)| {
-            json!({"apiVersion": "longhorn.io/v1beta2", "kind": "Setting", "value": value,
-                "metadata": {"name": name, "namespace": LONGHORN_NAMESPACE}})
-        },
-    )
+    [("node-drain-policy", longhorn.settings.policy.as_str()), ("replica-replenishment-wait-interval", &wait)]
+        .map(|(name, value)| fixture::longhorn_setting(name, value))
 }
 
 /// The state that one node's objects expose.

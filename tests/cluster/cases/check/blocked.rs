@@ -75,7 +75,13 @@ const ROWS: &[Row] = &[
     Row {
         name: "check::volume_rebuilding",
         inject: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Rebuilding(3))),
-        expected: &[finding("longhorn-volumes", "LonghornVolumeRebuilding", HOME, "rebuild of pvc-home-r-3", "WO")],
+        expected: &[finding(
+            "longhorn-volumes",
+            "LonghornVolumeRebuilding",
+            HOME,
+            "rebuild of pvc-home-r-worker3",
+            "WO",
+        )],
     },
     Row {
         name: "check::volume_waits_for_replenishment",
