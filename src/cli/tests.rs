@@ -9,11 +9,12 @@ mod runbooks;
 
 use clap::{CommandFactory as _, Parser as _};
 use maint_core::config::Settings;
+use maint_sim::faults::Fault::{self, LoseRequest, LoseResponse, Refuse};
 use serde_json::{Value, json};
 
 use super::interrupt::Interrupts;
 use super::{Cli, Command, Exit, Failure};
-use cluster::{Cluster, Fault, granted, status};
+use cluster::{Cluster, granted, status};
 
 #[test]
 fn the_command_line_is_consistent() {
@@ -97,7 +98,6 @@ async fn supersedes_a_pending_run_before_creating_the_new_one() {
 
 #[tokio::test(start_paused = true)]
 async fn reports_obstacles_without_writing() {
-    let forbidden = || Fault { method: "POST", part: "", code: 403, applied: false };
     let rows: Vec<(&str, Cluster, Exit, &str)> = vec![
         (
             "in flight",
@@ -112,22 +112,22 @@ async fn reports_obstacles_without_writing() {
             Exit::Conflict,
             "a run on worker2 is in progress: odd (Held)",
         ),
-        ("no CRDs", Cluster::new().without_crds(), Exit::Error, "maint crds | kubectl apply -f -"),
+        ("no CRDs", Cluster::without_crds(), Exit::Error, "maint crds | kubectl apply -f -"),
         (
             "forbidden",
-            Cluster::new().fault(forbidden()),
+            Cluster::new().fault("POST", Refuse(403)),
             Exit::Error,
             "you do not have permission to create maintenances.maint.dev",
         ),
         (
             "the nodes are forbidden",
-            Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 403, applied: false }),
+            Cluster::new().fault("GET /api/v1/nodes", Refuse(403)),
             Exit::Error,
             "you do not have permission to list nodes",
         ),
         (
             "the nodes cannot be read",
-            Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 500, applied: false }),
+            Cluster::new().fault("GET /api/v1/nodes", Refuse(500)),
             Exit::Unknown,
             "cannot list nodes (server)",
         ),
@@ -157,7 +157,7 @@ async fn cancels_a_run_that_no_leader_picks_up() {
 async fn keeps_watching_through_read_errors() {
     let mut cluster = Cluster::new().leader(steps(vec![status("Draining", ""), status("Succeeded", "Proven")]));
     for _ in 0..100 {
-        cluster = cluster.fault(Fault { method: "GET", part: "worker2-", code: 0, applied: false });
+        cluster = cluster.fault("GET worker2-", LoseRequest);
     }
     assert_eq!(run(&cluster, REBOOT).await.0, Exit::Success);
     assert_eq!(cluster.writes(), ["POST "]);
@@ -191,23 +191,23 @@ fn granting_leader(record: &mut Value, _: usize) {
     };
 }
 
-const CLAIMED: Fault = Fault { method: "PATCH", part: "claimed", code: 0, applied: true };
+const CLAIM: &str = "PATCH claimed";
+const DONE: &str = "PATCH actionDone";
 
 #[tokio::test(start_paused = true)]
 async fn runs_the_command_once_and_reports_its_result() {
-    let done = |code, done| Fault { method: "PATCH", part: "actionDone", code, applied: done };
-    let claim = |code, done| Fault { code, applied: done, ..CLAIMED };
-    let rows: Vec<(&str, Vec<Fault>, u8, Exit, usize)> = vec![
+    let rows: Vec<(&str, Vec<(&str, Fault)>, u8, Exit, usize)> = vec![
         ("success", vec![], 0, Exit::Success, 1),
         ("the command fails", vec![], 3, Exit::NeedsAttention, 1),
-        ("the claim conflicts and is retried", vec![claim(409, false)], 0, Exit::Success, 1),
-        ("the claim's response is lost", vec![claim(0, true)], 0, Exit::Success, 1),
-        ("the claim is lost", vec![claim(0, false), claim(500, false)], 0, Exit::Success, 1),
-        ("the claim is refused", vec![claim(422, false)], 0, Exit::Error, 0),
-        ("done succeeds at the third attempt", vec![done(0, false), done(503, false)], 0, Exit::Success, 1),
+        ("the claim conflicts and is retried", vec![(CLAIM, Refuse(409))], 0, Exit::Success, 1),
+        ("the claim's response is lost", vec![(CLAIM, LoseResponse)], 0, Exit::Success, 1),
+        ("the claim is lost", vec![(CLAIM, LoseRequest), (CLAIM, Refuse(500))], 0, Exit::Success, 1),
+        ("the claim is refused", vec![(CLAIM, Refuse(422))], 0, Exit::Error, 0),
+        ("done succeeds at the third attempt", vec![(DONE, LoseRequest), (DONE, Refuse(503))], 0, Exit::Success, 1),
     ];
     for (row, faults, code, expected, times) in rows {
-        let cluster = faults.into_iter().fold(Cluster::new().leader(granting_leader), Cluster::fault);
+        let cluster = Cluster::new().leader(granting_leader);
+        let cluster = faults.into_iter().fold(cluster, |cluster, (words, fault)| cluster.fault(words, fault));
         let (exit, text, ran) = run_command(&cluster, code).await;
         assert_eq!((exit, ran), (expected, times), "{row}: {text}");
         let record = cluster.created(&[]);
@@ -234,7 +234,7 @@ async fn the_first_claim_wins() {
             record["status"]["greenSweeps"] = json!(polls);
         }
     });
-    let cluster = (0..2).fold(cluster, |cluster, _| cluster.fault(Fault { code: 409, applied: false, ..CLAIMED }));
+    let cluster = (0..2).fold(cluster, |cluster, _| cluster.fault(CLAIM, Refuse(409)));
     let (exit, _, ran) = run_command(&cluster, 0).await;
     assert_eq!((exit, ran), (Exit::Conflict, 0));
     assert_eq!(cluster.created(&[])["spec"]["claimed"]["by"], "ben");
@@ -268,8 +268,7 @@ async fn never_runs_the_command_without_a_valid_grant() {
         assert_eq!((exit, ran), (expected, 0), "{row}: {text}");
         assert!(cluster.created(&[])["spec"]["claimed"].is_null(), "{row}");
     }
-    let booted = Cluster::new().leader(move |r, poll| end(poll, r, granted("2026-11-30T02:00:00Z")));
-    booted.boot("b2");
+    let booted = Cluster::new().leader(move |r, poll| end(poll, r, granted("2026-11-30T02:00:00Z"))).boot("b2");
     assert_eq!(run_command(&booted, 0).await.2, 0, "the grant is for another boot");
     assert!(booted.created(&[])["spec"]["claimed"].is_null());
 }

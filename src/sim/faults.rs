@@ -124,7 +124,7 @@ pub struct Faults {
     clients: BTreeSet<String>,
     script: BTreeMap<(String, u64), Fault>,
     writes: BTreeMap<String, u64>,
-    dying: BTreeSet<String>,
+    upcoming: BTreeMap<String, Fault>,
     stops: BTreeMap<String, Arc<Notify>>,
     pauses: BTreeMap<String, (Pause, Arc<Notify>)>,
     hits: BTreeMap<&'static str, u64>,
@@ -147,7 +147,7 @@ impl Faults {
             clients: clients.iter().map(|client| (*client).to_owned()).collect(),
             script: BTreeMap::new(),
             writes: BTreeMap::new(),
-            dying: BTreeSet::new(),
+            upcoming: BTreeMap::new(),
             stops: BTreeMap::new(),
             pauses: BTreeMap::new(),
             hits: BTreeMap::new(),
@@ -158,6 +158,11 @@ impl Faults {
     /// Schedules a fault for the k-th write of a client, counting from 1.
     pub fn on_write(&mut self, client: &str, k: u64, fault: Fault) {
         self.script.insert((client.to_owned(), k), fault);
+    }
+
+    /// Schedules a fault for the next request of a client.
+    pub fn on_next(&mut self, client: &str, fault: Fault) {
+        self.upcoming.insert(client.to_owned(), fault);
     }
 
     /// Sets the probabilities of request faults.
@@ -254,8 +259,8 @@ impl Faults {
 
     /// What happens to the next request of a client.
     pub fn next(&mut self, client: &str, mutating: bool) -> Option<Fault> {
-        if self.dying.remove(client) {
-            return Some(self.record(client, Fault::StopBefore));
+        if let Some(fault) = self.upcoming.remove(client) {
+            return Some(self.record(client, fault));
         }
         if mutating {
             let count = self.writes.entry(client.to_owned()).or_insert(0);
@@ -263,7 +268,7 @@ impl Faults {
             let place = (client.to_owned(), *count);
             if let Some(fault) = self.script.get(&place).copied() {
                 if fault == Fault::StopAnswered {
-                    self.dying.insert(client.to_owned());
+                    self.on_next(client, Fault::StopBefore);
                 }
                 return Some(self.record(client, fault));
             }

@@ -1,14 +1,15 @@
-//! A fake API server on loopback for running the binary. It returns fixed responses and logs all requests.
+//! The simulator's API server on loopback, for running the binary. Each invocation finds the same objects.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::{Bytes, Incoming};
-use hyper::service::service_fn;
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
+use jiff::Timestamp;
+use maint_sim::apiserver::http::Cluster;
+use maint_sim::apiserver::request::{Request, ServerResponse};
+use maint_sim::apiserver::serve::serve;
+use maint_sim::apiserver::{StatusError, object};
+use maint_sim::clock::Clock;
+use maint_sim::cluster::fixture;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -23,134 +24,90 @@ pub const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/maint/leases/ma
 pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 /// The DaemonSets.
 pub const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
-/// maint's pods.
-pub const PODS: &str = "/api/v1/namespaces/maint/pods";
 /// maint's ConfigMaps.
 pub const CONFIG_MAPS: &str = "/api/v1/namespaces/maint/configmaps";
 
-/// Responses keyed by `METHOD path`, ignoring the query string.
+/// A cluster's objects, and the requests that get a fixed response.
 #[derive(Clone, Default)]
 pub struct Api {
+    objects: Vec<Value>,
+    /// By `METHOD path`, ignoring the query string.
     responses: BTreeMap<String, (u16, Value)>,
-    log: Arc<Mutex<Vec<(String, Value)>>>,
+    writes: Arc<Mutex<Vec<(String, Value)>>>,
+}
+
+/// When the objects were created, unless they say otherwise.
+fn created() -> Timestamp {
+    "2026-11-30T01:00:00Z".parse().expect("a time")
+}
+
+/// A ConfigMap.
+pub fn config_map(namespace: &str, name: &str, data: Value) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": namespace}, "data": data})
 }
 
 impl Api {
     /// A cluster with maint's CRDs and the nodes worker1 and worker2, but no runs, halt or leader.
     pub fn new() -> Self {
-        let node = |name: &str, annotations: Value| {
-            json!({
-                "metadata": {"name": name, "annotations": annotations}, "spec": {},
-                "status": {"nodeInfo": {"bootID": "b1"}, "conditions": [{"type": "Ready", "status": "True"}]},
-            })
-        };
-        let hold = json!({"maint.dev/hold": r#"{"by":"ben","reason":"disk swap"}"#});
-        Self::default()
-            .list("/api/v1/nodes", vec![node("worker1", json!({})), node("worker2", hold)])
-            .list(CONFIG_MAPS, vec![])
-            .list(PODS, vec![])
-            .list(MAINTENANCES, vec![])
-            .list(REPORTS, vec![])
-            .list(DAEMON_SETS, vec![])
-            .with_response("PATCH /api/v1/nodes/worker1", 200, json!({}))
-            .with_response("PATCH /api/v1/nodes/worker2", 200, json!({}))
-            .with_response(&format!("PATCH {CONFIG_MAPS}/maint-control"), 200, json!({}))
+        let mut nodes = ["worker1", "worker2"].map(|name| fixture::node(name, "127.0.0.1", false, "b1", created()));
+        object::annotate(&mut nodes[1], "maint.dev/hold", r#"{"by":"ben","reason":"disk swap"}"#);
+        Self::default().with_objects(nodes).with_objects([config_map("maint", "maint-control", json!({}))])
     }
 
-    /// Sets the response to a request.
+    /// Adds objects. Each replaces an earlier one with its name.
+    pub fn with_objects(mut self, objects: impl IntoIterator<Item = Value>) -> Self {
+        self.objects.extend(objects);
+        self
+    }
+
+    /// Adds a Lease that never expires.
+    pub fn with_leader(self) -> Self {
+        let renewed = "2999-01-01T00:00:00Z".parse().expect("a time");
+        self.with_objects([fixture::lease("maint", "maint", Some("maint-0"), renewed)])
+    }
+
+    /// Adds a Maintenance.
+    pub fn with_run(self, record: &Value) -> Self {
+        self.with_objects([record.clone()])
+    }
+
+    /// Sets the response to a request. A string is sent as plain text, like the 404 for a kind without a CRD.
     pub fn with_response(mut self, request_line: &str, code: u16, body: Value) -> Self {
         self.responses.insert(request_line.to_owned(), (code, body));
         self
     }
 
-    /// Sets a list.
-    #[allow(clippy::needless_pass_by_value, reason = "a table of tests reads better without references")]
-    pub fn list(self, path: &str, items: Vec<Value>) -> Self {
-        let kind = match path.rsplit('/').next() {
-            Some("nodes") => "NodeList",
-            Some("pods") => "PodList",
-            Some("configmaps") => "ConfigMapList",
-            Some("daemonsets") => "DaemonSetList",
-            Some("volumeattachments") => "VolumeAttachmentList",
-            Some("maintenancereports") => "MaintenanceReportList",
-            _ => "MaintenanceList",
-        };
-        self.with_response(&format!("GET {path}"), 200, json!({"kind": kind, "metadata": {}, "items": items}))
-    }
-
-    /// Adds a Lease that never expires.
-    pub fn with_leader(self) -> Self {
-        let spec = json!({"holderIdentity": "maint-0", "renewTime": "2999-01-01T00:00:00.000000Z"});
-        self.with_response(&format!("GET {LEASE}"), 200, json!({"metadata": {"name": "maint"}, "spec": spec}))
-    }
-
-    /// Adds a Maintenance that can be listed, read and patched.
-    pub fn with_run(self, record: &Value) -> Self {
-        let name = record["metadata"]["name"].as_str().expect("a name");
-        self.with_response(&format!("GET {MAINTENANCES}/{name}"), 200, record.clone())
-            .with_response(&format!("PATCH {MAINTENANCES}/{name}"), 200, record.clone())
-            .list(MAINTENANCES, vec![record.clone()])
-    }
-
     /// Makes a request fail with a Status.
     pub fn refuse(self, request_line: &str, code: u16, message: &str) -> Self {
-        self.with_response(
-            request_line,
-            code,
-            json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message}),
-        )
+        self.with_response(request_line, code, StatusError::new(code, "", message).body().expect("a Status"))
     }
 
     /// What was written, as (`METHOD path`, body).
     pub fn writes(&self) -> Vec<(String, Value)> {
-        let log = self.log.lock().expect("not poisoned");
-        log.iter().filter(|(request_line, _)| !request_line.starts_with("GET")).cloned().collect()
+        self.writes.lock().expect("not poisoned").clone()
     }
 
-    fn respond(&self, request_line: String, body: Value) -> (u16, Value) {
-        let created = request_line.starts_with("POST") && !self.responses.contains_key(&request_line);
-        let reply = match self.responses.get(&request_line) {
-            Some(reply) => reply.clone(),
-            None if request_line == "GET /version" => (200, json!({"gitVersion": "v1.33.0"})),
-            None if created => (201, body.clone()),
-            None => (
-                404,
-                json!({"kind": "Status", "status": "Failure", "message": format!("no {request_line}"), "reason": "NotFound", "details": {"name": "x"}}),
-            ),
-        };
-        self.log.lock().expect("not poisoned").push((request_line, body));
-        reply
-    }
-
-    /// Serves connections forever.
-    async fn serve(self, listener: TcpListener) {
-        let mut connections = JoinSet::new();
-        loop {
-            let Ok((stream, _)) = listener.accept().await else { continue };
-            let api = self.clone();
-            let service = service_fn(move |request: Request<Incoming>| {
-                let api = api.clone();
-                async move {
-                    let request_line = format!("{} {}", request.method(), request.uri().path());
-                    let bytes = request
-                        .into_body()
-                        .collect()
-                        .await
-                        .map(http_body_util::Collected::to_bytes)
-                        .unwrap_or_default();
-                    let body = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
-                    let (code, body) = api.respond(request_line, body);
-                    // A string is sent as plain text, like the 404 for a kind without a CRD.
-                    let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
-                    let response = Response::builder().status(code).body(Full::new(Bytes::from(body)));
-                    Ok::<_, Infallible>(response.expect("a response"))
-                }
-            });
-            connections.spawn(async move {
-                let _ =
-                    hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
-            });
+    fn intercept(&self, request: &Request) -> Option<ServerResponse> {
+        let line = format!("{} {}", request.method, request.path);
+        if request.is_mutating() {
+            self.writes.lock().expect("not poisoned").push((line.clone(), request.json().unwrap_or_default()));
         }
+        self.responses.get(&line).map(|(code, body)| match body.as_str() {
+            Some(text) => ServerResponse::text(*code, text),
+            None => ServerResponse::json(*code, body),
+        })
+    }
+
+    fn cluster(&self) -> Arc<Cluster> {
+        let (cluster, api) = (Cluster::new(1, Clock::starting_at(created()), 1), self.clone());
+        let mut inner = cluster.lock();
+        fixture::register(&mut inner.store);
+        for object in &self.objects {
+            inner.store.seed(object.clone(), created()).unwrap_or_else(|| panic!("unknown kind: {object}"));
+        }
+        inner.intercept = Some(Arc::new(move |_, request| api.intercept(request)));
+        drop(inner);
+        cluster
     }
 
     /// Runs maint against it, as anna on the host `desk`.
@@ -182,7 +139,7 @@ impl Api {
         });
         std::fs::write(&path, kubeconfig.to_string()).expect("written");
         let mut serving = JoinSet::new();
-        serving.spawn_on(self.clone().serve(listener), runtime.handle());
+        serving.spawn_on(serve(listener, self.cluster().service(0, "maint")), runtime.handle());
         what(&path.display().to_string())
     }
 }

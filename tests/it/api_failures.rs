@@ -64,10 +64,9 @@ fn sanitizes_server_messages() {
 
 #[test]
 fn reports_malformed_objects() {
-    let malformed = |kind: &str| json!({"kind": kind, "metadata": {"name": "odd"}, "spec": 7});
-    let api = Api::new()
-        .list(MAINTENANCES, vec![malformed("Maintenance")])
-        .list(REPORTS, vec![malformed("MaintenanceReport")]);
+    let malformed =
+        |kind: &str| json!({"apiVersion": "maint.dev/v1alpha1", "kind": kind, "metadata": {"name": "odd"}, "spec": 7});
+    let api = Api::new().with_objects(["Maintenance", "MaintenanceReport"].map(malformed));
     let skipped = "warning: skipped a malformed object: Maintenance";
     for (args, part) in [(&["history"][..], "Maintenance odd: "), (&["report"], "MaintenanceReport odd: ")] {
         let run = api.maint(args);
@@ -102,10 +101,8 @@ fn a_missing_or_unrecognized_verdict_is_unknown() {
         (None, 4, "? window-nightly-2026-11-30 is being generated"),
     ];
     for (verdict, code, expected) in rows {
-        let run = Api::new()
-            .with_leader()
-            .list(REPORTS, vec![report("window-nightly-2026-11-30", verdict)])
-            .maint(&["report"]);
+        let run =
+            Api::new().with_leader().with_objects([report("window-nightly-2026-11-30", verdict)]).maint(&["report"]);
         assert_eq!(run.code, code, "{run}");
         assert!(run.stdout.starts_with(expected), "{run}");
     }
@@ -116,6 +113,7 @@ fn a_missing_or_unrecognized_verdict_is_unknown() {
 #[test]
 fn status_shows_kured_windows_and_the_queue() {
     let kured = json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet",
         "metadata": {"name": "kured", "namespace": "kube-system", "annotations": {
             "weave.works/kured-node-lock": r#"{"nodeID":"worker1","created":"2026-11-30T00:00:00Z","TTL":0}"#,
         }},
@@ -132,7 +130,7 @@ fn status_shows_kured_windows_and_the_queue() {
         "mode = \"auto\"\nwindows = [{ name = \"all\", days = [\"mon\", \"tue\", \"wed\", \"thu\", \"fri\", \"sat\", \"sun\"], start = \"00:00\", duration = \"24h\", zone = \"UTC\" }]",
     )]);
     let config = format!("{path}/maint.toml");
-    let api = Api::new().list(DAEMON_SETS, vec![kured]).with_run(&request);
+    let api = Api::new().with_objects([kured]).with_run(&request);
     let run = api.maint(&["status", "--config", &config]);
     for part in [
         "√ mode auto; window status OPEN: all, runs may start until ",

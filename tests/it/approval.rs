@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::api::{Api, CONFIG_MAPS, MAINTENANCES};
+use crate::api::{Api, MAINTENANCES, config_map};
 use crate::support::{Run, folder};
 
 fn record(name: &str, trigger: &str, status: &Value) -> Value {
@@ -23,7 +23,7 @@ fn requests() -> Api {
         record("auto-a", "unattended", &pending(Value::Null)),
         record("busy-a", "unattended", &json!({"phase": "Draining"})),
     ];
-    records.iter().fold(Api::new(), Api::with_run).list(MAINTENANCES, records.to_vec())
+    Api::new().with_objects(records)
 }
 
 #[test]
@@ -61,8 +61,8 @@ fn approve_writes_nothing_if_one_request_takes_no_approval() {
 }
 
 fn with_breaker(data: &[(&str, &str, String)]) -> Api {
-    let map = |(name, key, text): &(&str, &str, String)| json!({"metadata": {"name": name, "namespace": "maint"}, "data": {*key: text}});
-    Api::new().with_leader().list(CONFIG_MAPS, data.iter().map(map).collect())
+    let map = |(name, key, text): &(&str, &str, String)| config_map("maint", name, json!({*key: text}));
+    Api::new().with_leader().with_objects(data.iter().map(map))
 }
 
 fn limited(api: &Api, arguments: &[&str]) -> Run {

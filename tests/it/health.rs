@@ -1,9 +1,10 @@
 //! Tests that `status`, `doctor` and `report` agree on the health of a cluster, and the doctor's API requests.
 
 use maint_core::api::crds;
+use maint_core::api::names::LABEL_OWN_PODS;
 use serde_json::{Value, json};
 
-use crate::api::{Api, MAINTENANCES, PODS, REPORTS};
+use crate::api::{Api, MAINTENANCES, REPORTS};
 
 const REVIEWS: &str = "POST /apis/authorization.k8s.io/v1/subjectaccessreviews";
 const OWN_REVIEWS: &str = "POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
@@ -15,7 +16,9 @@ fn allowed(allowed: bool) -> Value {
 /// An installation with one replica, after a quiet night.
 fn installed(ready: &str, state: &Value) -> Api {
     let replica = json!({
-        "metadata": {"name": "maint-0", "namespace": "maint"}, "spec": {"serviceAccountName": "maint"},
+        "apiVersion": "v1", "kind": "Pod",
+        "metadata": {"name": "maint-0", "namespace": "maint", "labels": {LABEL_OWN_PODS.0: LABEL_OWN_PODS.1}},
+        "spec": {"serviceAccountName": "maint"},
         "status": {
             "phase": "Running", "conditions": [{"type": "Ready", "status": ready}],
             "containerStatuses": [{"restartCount": 0, "state": state}],
@@ -27,16 +30,8 @@ fn installed(ready: &str, state: &Value) -> Api {
         "spec": {"kind": "window", "window": {"opening": "night-2026-11-30", "startsAt": "", "endsAt": ""}},
         "status": {"verdict": "quiet"},
     });
-    let api = Api::new().with_leader().list(PODS, vec![replica]).list(REPORTS, vec![report]);
-    let api = api.list("/api/v1/pods", vec![]).with_response(REVIEWS, 201, allowed(true));
-    crds().expect("schemas").into_iter().fold(api, |api, crd| {
-        let name = crd["metadata"]["name"].as_str().expect("a name");
-        api.with_response(
-            &format!("GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}"),
-            200,
-            crd.clone(),
-        )
-    })
+    let api = Api::new().with_leader().with_objects([replica, report]).with_objects(crds().expect("schemas"));
+    api.with_response(REVIEWS, 201, allowed(true))
 }
 
 fn healthy() -> Api {
@@ -53,7 +48,7 @@ fn status_doctor_and_report_agree() {
     let crashing = installed("False", &json!({"waiting": {"reason": "CrashLoopBackOff"}}));
     let rows = [
         (healthy(), [0, 0, 0], ""),
-        (healthy().list(MAINTENANCES, vec![failed]), [5, 3, 5], "maint reboot worker1"),
+        (healthy().with_run(&failed), [5, 3, 5], "maint reboot worker1"),
         (crashing, [3, 3, 3], "kubectl -n maint logs --previous maint-0"),
     ];
     for (api, codes, command) in rows {
@@ -79,13 +74,13 @@ fn a_problem_that_a_run_left_is_shown_while_it_lasts() {
         },
     });
     let stale = json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
         "metadata": {"name": "csi-1"}, "status": {"attached": true},
         "spec": {"attacher": "a", "nodeName": "deleted", "source": {"persistentVolumeName": "data"}},
     });
     for attachments in [vec![stale], Vec::new()] {
         let lasts = !attachments.is_empty();
-        let api = healthy().list(MAINTENANCES, vec![run.clone()]);
-        let status = api.list("/apis/storage.k8s.io/v1/volumeattachments", attachments).maint(&["status"]);
+        let status = healthy().with_run(&run).with_objects(attachments).maint(&["status"]);
         let parts = ["DEGRADED since the run of worker1", "maint explain VolumeAttachmentStale"];
         assert!(status.code == 0 && parts.iter().all(|part| status.stdout.contains(part) == lasts), "{status}");
     }
@@ -101,7 +96,7 @@ fn the_lack_of_a_sweep_report_is_no_error() {
 fn the_doctor_reviews_the_access_of_the_service() {
     let api = healthy();
     let run = api.maint(&["doctor"]);
-    for part in ["the service has its permissions", "the CRDs have every field", "Kubernetes v1.33.0"] {
+    for part in ["the service has its permissions", "the CRDs have every field", "Kubernetes v1.34.4"] {
         assert!(run.stdout.contains(part), "{run}");
     }
     let user_for = |subresource: &str| {

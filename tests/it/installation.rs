@@ -4,7 +4,7 @@ use std::net::TcpListener;
 
 use serde_json::{Value, json};
 
-use crate::api::Api;
+use crate::api::{Api, config_map};
 use crate::support::{Run, copied_dump, folder, maint, maint_with};
 
 const ALL_CONFIG_MAPS: &str = "/api/v1/configmaps";
@@ -15,7 +15,7 @@ fn state(namespace: &str, settings: Option<Value>) -> Value {
     if let Some(settings) = settings {
         data["settings"] = json!({"version": "0.7.0", "term": 4, "settings": settings}).to_string().into();
     }
-    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "maint-state", "namespace": namespace}, "data": data})
+    config_map(namespace, "maint-state", data)
 }
 
 fn night() -> Option<Value> {
@@ -29,7 +29,7 @@ fn document(run: &Run) -> Value {
 
 #[test]
 fn says_which_settings_it_uses() {
-    let with = |states: Vec<Value>| Api::new().list(ALL_CONFIG_MAPS, states);
+    let with = |states: Vec<Value>| Api::new().with_objects(states);
     let forbidden = || Api::new().refuse(&format!("GET {ALL_CONFIG_MAPS}"), 403, "no");
     let mut newer = night().expect("settings");
     newer["telepathy"] = json!(true);
@@ -39,7 +39,7 @@ fn says_which_settings_it_uses() {
         (with(vec![state("ops", None)]), "defaults", "not the cluster's: the leader in namespace ops is too old"),
         (with(vec![]), "defaults", "no installation of maint was found"),
         (forbidden(), "defaults", "not the cluster's, which cannot be read"),
-        (forbidden().list("/api/v1/namespaces/maint/configmaps", vec![state("maint", night())]), "cluster", "0.7.0"),
+        (forbidden().with_objects([state("maint", night())]), "cluster", "0.7.0"),
     ];
     for (api, origin, part) in rows {
         let run = api.maint(&["windows"]);
@@ -55,7 +55,7 @@ fn says_which_settings_it_uses() {
 #[test]
 fn writes_go_only_to_the_installation() {
     let halt = "PATCH /api/v1/namespaces/ops/configmaps/maint-control";
-    let api = Api::new().list(ALL_CONFIG_MAPS, vec![state("ops", night())]).with_response(halt, 200, json!({}));
+    let api = Api::new().with_objects([state("ops", night()), config_map("ops", "maint-control", json!({}))]);
     let writes: [&[&str]; 6] = [
         &["halt"],
         &["unhalt"],
@@ -72,7 +72,7 @@ fn writes_go_only_to_the_installation() {
     assert_eq!(api.maint(&["pause"]).code, 0);
     assert_eq!(api.writes()[0].0, halt);
 
-    let two = Api::new().list(ALL_CONFIG_MAPS, vec![state("a", night()), state("b", night())]);
+    let two = Api::new().with_objects([state("a", night()), state("b", night())]);
     let run = two.maint(&["halt"]);
     assert!(run.code == 2 && run.stderr.contains("several namespaces: a, b") && two.writes().is_empty(), "{run}");
     assert!(two.maint(&["history", "-n", "b"]).settings.contains("in namespace b"));
@@ -86,7 +86,7 @@ fn urls_of_the_leader_are_not_requested() {
     let settings = json!({
         "gates": {"alerts": "require"}, "alerts": {"alertmanager": url}, "custom": [{"id": "custom-a", "http": {"url": url}}],
     });
-    let api = Api::new().list(ALL_CONFIG_MAPS, vec![state("maint", Some(settings))]);
+    let api = Api::new().with_objects([state("maint", Some(settings))]);
     let report = document(&api.maint(&["check", "worker1", "-o", "json"]));
     for gate in ["alerts", "custom-a"] {
         let findings = report["nodes"][0]["findings"].as_array().expect("findings");

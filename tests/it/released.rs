@@ -10,7 +10,7 @@ use maint_core::facts::SOURCES;
 use maint_core::state::{HealthyMatrix, SinceEntry, parse_api_servers};
 use serde_json::{Value, json};
 
-use crate::api::{Api, MAINTENANCES, REPORTS};
+use crate::api::Api;
 use crate::support::{DUMP, Run, folder, maint, root};
 use crate::tidy::{assert_none, files, read_text};
 
@@ -165,18 +165,9 @@ fn assert_fields_are_printed(outputs: &Path, maint: impl Fn(&[&str]) -> Run) {
 #[test]
 fn stored_records_are_printed_with_all_released_fields() {
     for outputs in released("output.jsonl").iter().filter(|path| !path.ends_with(format!("{SERVED}/output.jsonl"))) {
-        let mut api = Api::new();
-        for (path, file) in [(MAINTENANCES, "maintenances.jsonl"), (REPORTS, "maintenancereports.jsonl")] {
-            let stored = objects(&outputs.with_file_name(file));
-            for object in &stored {
-                api = api.with_response(
-                    &format!("GET {path}/{}", object["metadata"]["name"].as_str().unwrap()),
-                    200,
-                    object.clone(),
-                );
-            }
-            api = api.list(path, stored);
-        }
+        let stored =
+            ["maintenances.jsonl", "maintenancereports.jsonl"].map(|file| objects(&outputs.with_file_name(file)));
+        let api = Api::new().with_objects(stored.concat());
         assert_fields_are_printed(outputs, |arguments| api.maint(arguments));
     }
 }

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use maint_core::api::crds;
 use serde_json::{Value, json};
 
-use crate::api::{Api, CONFIG_MAPS, LEASE, MAINTENANCES};
+use crate::api::{Api, CONFIG_MAPS, LEASE, MAINTENANCES, config_map};
 use crate::support::{assert_run, maint};
 
 fn record(phase: &str) -> Value {
@@ -219,8 +219,8 @@ fn lists_the_history() {
 #[test]
 fn status_output_and_exit_codes() {
     let forbidden = |api: Api| api.refuse(&format!("GET {LEASE}"), 403, "no");
-    let halt = json!({"metadata": {"name": "maint-control", "namespace": "maint"},
-        "data": {"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#}});
+    let halt = json!({"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#});
+    let halt = config_map("maint", "maint-control", halt);
     let rows: Vec<(&str, Api, i32, &str)> = vec![
         ("no leader", Api::new(), 3, "× NO LEADER: no run starts or continues\n"),
         (
@@ -241,7 +241,7 @@ fn status_output_and_exit_codes() {
             4,
             "? UNKNOWN: some data could not be read\n",
         ),
-        ("halted", Api::new().with_leader().list(CONFIG_MAPS, vec![halt]), 0, "‼ HALTED by ben: storm\n"),
+        ("halted", Api::new().with_leader().with_objects([halt]), 0, "‼ HALTED by ben: storm\n"),
     ];
     for (name, api, code, expected) in rows {
         let run = api.maint(&["status"]);

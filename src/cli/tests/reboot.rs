@@ -1,9 +1,10 @@
 //! Tests how `maint reboot` chooses the default action, and what it rejects before writing.
 
 use maint_core::config::Settings;
+use maint_sim::faults::Fault::Refuse;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, Fault, status};
+use super::cluster::{Cluster, status};
 use super::{Exit, Interrupts, run_in, steps};
 
 const IMAGE: &str = "kured.sentinel.image = \"busybox@sha256:0\"\n";
@@ -33,7 +34,7 @@ async fn chooses_an_action_that_can_succeed() {
         ("a sentinel command", healthy().gated_kured(&["--reboot-sentinel-command=x"]), None, &both, "pod"),
         ("the sentinel is not on the host", healthy().gated_kured(&["--reboot-sentinel=/f"]), None, &both, "pod"),
         ("kured's annotation may be stale", healthy().gated_kured(&[]).annotated(), None, POD, "pod"),
-        ("the sentinel pod is admitted", healthy().gated_kured(&[]).pods(201), None, &both, "kured"),
+        ("the dry run fails", healthy().gated_kured(&[]).fault("GET /pods", Refuse(500)), None, &both, "kured"),
         ("no kured, pod is enabled", healthy(), None, POD, "pod"),
         ("--action pod", healthy().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
         ("--action external", healthy().gated_kured(&[]), Some("external"), IMAGE, "external"),
@@ -62,7 +63,6 @@ async fn chooses_an_action_that_can_succeed() {
 
 #[tokio::test(start_paused = true)]
 async fn fails_with_a_hint_if_no_action_is_available() {
-    let forbidden = |code| Fault { method: "GET", part: "daemonsets", code, applied: false };
     let command = ["--reboot-sentinel-command=needs-restarting -r"];
     let rows: Vec<(&str, Cluster, Option<&str>, &str, Exit, &[&str])> = vec![
         (
@@ -96,7 +96,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
         ),
         (
             "the namespace of the pods is not installed",
-            healthy().gated_kured(&[]).pods(404),
+            healthy().gated_kured(&[]).without_actions(),
             None,
             POD,
             Exit::Usage,
@@ -120,7 +120,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
         ),
         (
             "forbidden",
-            healthy().fault(forbidden(403)),
+            healthy().fault("GET daemonsets", Refuse(403)),
             None,
             POD,
             Exit::Error,
@@ -131,7 +131,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
         ),
         (
             "a server that fails",
-            healthy().fault(forbidden(500)),
+            healthy().fault("GET daemonsets", Refuse(500)),
             None,
             POD,
             Exit::Unknown,
@@ -145,8 +145,7 @@ async fn fails_with_a_hint_if_no_action_is_available() {
             assert!(text.contains(part), "{row}: no `{part}` in {text}");
         }
         assert!(text.contains("\n  hint: "), "{row}: {text}");
-        // The only other write is the dry run of a pod.
-        assert!(cluster.writes().iter().all(|write| write.ends_with("/pods")), "{row}");
+        assert!(cluster.writes().is_empty(), "{row}");
     }
 }
 
@@ -163,8 +162,7 @@ async fn supersedes_kureds_request_and_keeps_its_query() {
         assert_eq!(created["spec"]["trigger"], "manual", "{row}");
     }
     // A request from an earlier boot does not apply to the current one.
-    let cluster = healthy().gated_kured(&[]).kured_request("w", BY_KURED);
-    cluster.boot("b2");
+    let cluster = healthy().gated_kured(&[]).kured_request("w", BY_KURED).boot("b2");
     assert_eq!(reboot(&cluster, Some("kured"), "").await.0, Exit::Usage);
     assert_eq!(cluster.writes(), Vec::<String>::new());
 }

@@ -37,14 +37,20 @@ async fn a_roll_stops_at_the_first_run_that_does_not_succeed() {
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_requested_after_an_interrupt_or_an_error() {
-    let rows: [(Cluster, &[&str], Interrupts, Exit); 7] = [
+    let rows: [(Cluster, &[&str], Interrupts, Exit); 8] = [
         (Cluster::new(), &["--all"], Interrupts::one(), Exit::Interrupted),
         (Cluster::new().record("busy", "Draining"), &["--all"], Interrupts::none(), Exit::Conflict),
         (Cluster::new(), &["--all", "--detach"], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["-l", "role=db"], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["-l", ""], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["worker1", "worker22"], Interrupts::none(), Exit::Usage),
-        (Cluster::new(), &["--all", "--dry-run"], Interrupts::none(), Exit::Unknown),
+        (Cluster::new(), &["--all", "--dry-run"], Interrupts::none(), Exit::Blocked),
+        (
+            Cluster::new().allowing(&["nodes", "maintenances"]),
+            &["--all", "--dry-run"],
+            Interrupts::none(),
+            Exit::Unknown,
+        ),
     ];
     for (cluster, arguments, interrupts, exit) in rows {
         let result = reboot(&cluster, &[arguments, &["--action", "pod"]].concat(), "", interrupts).await;
@@ -63,7 +69,7 @@ async fn tonight_refuses_what_can_never_start() {
         let cluster = Cluster::new();
         let (found, text) = reboot(&cluster, &["worker2", "--tonight"], &settings, Interrupts::none()).await;
         assert!(found == exit && text.contains(part), "{text}");
-        assert!(cluster.writes().iter().all(|write| write.ends_with("/pods")), "{text}");
+        assert!(cluster.writes().is_empty(), "{text}");
     }
 }
 

@@ -61,6 +61,9 @@ impl Server {
 /// Authorizes a request for a user.
 pub type Authorizer = Arc<dyn Fn(&str, &Request) -> bool + Send + Sync>;
 
+/// Sees each HTTP request first. It may change the cluster, schedule a fault, or respond in the API server's place.
+pub type Interceptor = Arc<dyn Fn(&mut Inner, &Request) -> Option<ServerResponse> + Send + Sync>;
+
 /// The state that all API servers share.
 pub struct Inner {
     /// The store.
@@ -79,6 +82,8 @@ pub struct Inner {
     pub trace: Trace,
     /// The authorizer; `None` allows everything.
     pub allow: Option<Authorizer>,
+    /// The interceptor, if any.
+    pub intercept: Option<Interceptor>,
     /// The processing time of each request on the one machine that all API servers share. Zero disables queueing.
     pub request_cost: Duration,
     /// When that machine becomes idle.
@@ -130,6 +135,7 @@ impl Cluster {
             faults: Faults::default(),
             trace: Trace::default(),
             allow: None,
+            intercept: None,
             request_cost: Duration::ZERO,
             busy_until: Timestamp::MIN,
         };

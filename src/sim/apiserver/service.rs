@@ -56,6 +56,10 @@ impl ApiService {
         B::Error: Into<BoxError>,
     {
         let request = parse_request(request).await?;
+        let intercept = self.cluster.lock().intercept.clone();
+        if let Some(response) = intercept.and_then(|intercept| intercept(&mut self.cluster.lock(), &request)) {
+            return self.response(response);
+        }
         let link = ServerLink { cluster: &self.cluster, server: self.server, client: &self.client, user: &self.user };
         let response = link.send(&request).await.map_err(std::io::Error::from)?;
         self.response(response)
