@@ -19,7 +19,7 @@ mod time;
 mod verdict;
 
 pub(crate) use catalog::gate_table;
-pub use catalog::{GateId, Reason};
+pub use catalog::{Extent, GateId, Reason};
 pub use crds::crds;
 pub use custom::{CustomId, InternedName};
 pub use finding::{Evidence, Finding, FindingPart, Status};

@@ -3,7 +3,7 @@
 use maint_core::api::Reason;
 
 macro_rules! runbooks {
-    ($($(#[$doc:meta])* $reason:ident: $heals:ident, $needs:literal;)*) => {
+    ($($(#[$doc:meta])* $reason:ident: $extent:ident, $heals:ident, $needs:literal;)*) => {
         /// The runbook of a reason.
         pub const fn of(reason: Reason) -> &'static str {
             match reason {

@@ -5,76 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::{ObservedState, SinceEntry};
-use crate::api::{Finding, Reason, names};
+use crate::api::{Extent, Finding, GateId, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Maintenance};
 
 /// Maximum number of entries. The oldest are retained, because the entries exist to report age.
 const MAX_ENTRIES: usize = 100;
 
-/// Reasons that are specific to the target node or do not describe a problem.
-const TARGET_SPECIFIC_REASONS: &[Reason] = &[
-    Reason::Passed,
-    Reason::NotInstalled,
-    Reason::NotAsked,
-    Reason::LeaderOnTarget,
-    Reason::NodeOnHold,
-    Reason::TargetNotFound,
-    Reason::TargetNotReady,
-    Reason::TargetCordonedByOther,
-    Reason::CoreDNSOnlyOnTarget,
-    Reason::LonghornLastReplicaOnTarget,
-    Reason::LonghornDetachedReplicaOnTarget,
-    Reason::LonghornDataEngineV2OnTarget,
-    Reason::LonghornDrainRefused,
-    Reason::LonghornManuallyAttached,
-    Reason::LonghornCordonMovesReplicas,
-    Reason::LonghornShareOnTarget,
-    Reason::VolumeAttachmentRemaining,
-    Reason::DisruptionBudgetsOverlap,
-    Reason::DisruptionBudgetPermanent,
-    Reason::DisruptionBudgetExhausted,
-    Reason::StatefulSetPinned,
-    Reason::LastReadyReplicaOnTarget,
-    Reason::PodStuckTerminating,
-    Reason::RookBlocksDrain,
-    Reason::OperatorCannotMovePod,
-    Reason::PodWithoutController,
-    Reason::PodSkippedWithKured,
-    Reason::PodPinnedToNode,
-    Reason::PodReturnsToNode,
-    Reason::OwnPodCannotRestart,
-    Reason::GraceTooLong,
-    Reason::NoRoomElsewhere,
-    Reason::JobRunningOnTarget,
-    Reason::WebhookOnlyOnTarget,
-    Reason::IdentityProviderOnlyOnTarget,
-    Reason::PodsRemaining,
-    Reason::DaemonSetPodNotReady,
-    Reason::WorkloadNotRecovered,
-    Reason::StatefulSetDegraded,
-    Reason::DatabasePrimaryCannotMove,
-    Reason::DatabasePrimaryOnTarget,
-    Reason::DatabaseGoesDown,
-    Reason::DatabaseOperatorNotReady,
-    Reason::NetworkAgentJustReady,
-    Reason::NetworkAgentPinnedToTarget,
-    Reason::RestoreRunning,
-    Reason::BackupRunning,
-    Reason::BackupAbandoned,
-    Reason::BackupPodOnTarget,
-    Reason::LonghornWorkOnTarget,
-    Reason::VirtualMachineCannotMove,
-    Reason::VirtualMachineMigrating,
-    Reason::VirtualMachineInTransition,
-    Reason::VirtualMachineOnTarget,
-    Reason::VirtualMachineStops,
-    Reason::VirtualMachineMovedByOthers,
-];
-
 /// Whether a finding is the same for every target node.
 pub(super) fn is_cluster_wide(finding: &Finding) -> bool {
-    finding.gate != crate::api::GateId::Target && !TARGET_SPECIFIC_REASONS.contains(&finding.reason)
+    finding.gate != GateId::Target && finding.reason.extent() == Extent::Cluster
 }
 
 /// Returns the entries after an observation. An evaluated gate's entries are replaced. A gate that could not be
