@@ -256,6 +256,18 @@ impl<'a> Fleet<'a> {
         let place = self.place(node);
         let in_flight = self.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str());
         let soaking = place.pool.into_iter().flat_map(|pool| self.soaking(pool, now).into_keys());
+        self.free_slots_beside(node, in_flight, soaking)
+    }
+
+    /// What is left of this node's limit beside these nodes. A node that soaks keeps a slot only in its own pool.
+    pub fn free_slots_beside<'n>(
+        &self,
+        node: &str,
+        in_flight: impl Iterator<Item = &'n str>,
+        soaking: impl Iterator<Item = &'n str>,
+    ) -> usize {
+        let place = self.place(node);
+        let soaking = soaking.filter(|other| self.place(other).pool_name() == place.pool_name());
         let counts = |other: &&str| {
             let theirs = self.place(other);
             let is_ignored = !theirs.is_server && self.settings.limits.ignore_nodes.iter().any(|name| name == other);

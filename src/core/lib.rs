@@ -40,6 +40,7 @@ pub mod repeats;
 pub mod report;
 pub mod requests;
 pub mod retention;
+pub mod scheduling;
 pub mod selector;
 mod shared;
 pub mod snapshot;

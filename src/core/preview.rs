@@ -26,12 +26,15 @@ use crate::drain::{self, DrainPlan, DrainView};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
 use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, is_action_pod, sources_of};
 use crate::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
+use crate::scheduling::queue::Queue;
 use crate::state::{FindingTimes, fill_since_from_request};
 
 pub use action::{Reboot, Route, Routes};
 pub use all::{Options, nodes};
 pub use clock::TIME_DEPENDENT_GATES;
-pub use night::{Basis, Entry, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle, night};
+pub use night::{
+    Basis, Entry, Estimate, LeftOut, NewRequest, Night, NightRun, NightWindow, Obstacle, add_queue_delays, night,
+};
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use start::{Begin, StartTime};
 pub use steps::Step;
@@ -53,6 +56,12 @@ pub struct Input<'a> {
     pub now: Timestamp,
     /// Another time at which to evaluate windows, the halt and holds.
     pub at: Option<Timestamp>,
+}
+
+impl<'a> Input<'a> {
+    fn queue(&self) -> Queue<'a> {
+        Queue::new(self.facts, self.settings, self.leader, self.now)
+    }
 }
 
 /// What a preview needs to read.

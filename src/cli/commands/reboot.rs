@@ -96,7 +96,7 @@ impl Reboot {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         if self.tonight || self.only_node().is_none() {
-            return Box::pin(batch::run(self, session, common, (spec, scope), interrupts)).await;
+            return Box::pin(batch::run(self, session, common, &spec, scope, interrupts)).await;
         }
         let (node, pending) = load_target(session, &spec.node_name).await?;
         let action = Box::pin(choose_action(session, None, self.action, &node, &pending)).await?;

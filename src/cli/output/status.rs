@@ -10,7 +10,6 @@ use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Status, Time, Verifi
 use maint_core::facts::Node;
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
 use maint_core::kured::{Gating, gating};
-use maint_core::repeats::Repeats;
 use maint_core::report::{FindingReport, findings};
 use serde::Serialize;
 
@@ -145,9 +144,11 @@ impl StatusReport {
         let health = health::assess(&input.cluster);
         let records: Vec<Maintenance> =
             records.iter().filter(|record| !record.phase().is_terminal()).cloned().collect();
-        let places = context::queue_positions(&records, &Repeats::of(facts, now));
-        let mut runs: Vec<(u8, RunRow)> =
-            records.iter().map(|record| (phase_rank(record.phase()), run(record, &places))).collect();
+        let places = context::queue_positions(&input.cluster);
+        let mut runs: Vec<(u8, RunRow)> = records
+            .iter()
+            .map(|record| (phase_rank(record.phase()), run(record, places.get(record.name()).copied())))
+            .collect();
         // Queued requests come first, in order, followed by skipped ones.
         let rank = |run: &RunRow| (run.passed_over, run.place);
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
@@ -235,16 +236,16 @@ const fn phase_rank(phase: Phase) -> u8 {
     }
 }
 
-fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
+fn run(record: &Maintenance, place: Option<usize>) -> RunRow {
     let status = record.status.as_ref();
     let findings = status.iter().flat_map(|status| &status.findings).filter_map(findings::from_record);
     RunRow {
         name: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
         phase: record.phase().into(),
-        place: places.iter().find(|(name, _)| record.metadata.name.as_deref() == Some(*name)).map(|(_, place)| *place),
+        place,
         request: record.spec.own_request(),
-        passed_over: context::is_skipped(record),
+        passed_over: place.is_none() && context::is_blocked(record),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),
         message: status

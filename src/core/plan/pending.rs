@@ -5,15 +5,16 @@ use jiff::Timestamp;
 use super::persist::records_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, approval, grant, kured_commit, queue, sentinel, stability, waited};
+use super::{Effect, StepInput, approval, grant, kured_commit, sentinel, stability, waited};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
 use crate::api::{
     Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
 };
 use crate::config::Scope;
-use crate::facts::Node;
+use crate::facts::{Item, Maintenance, Node, Source};
 use crate::fleet::{self, Quorums};
 use crate::gates;
+use crate::scheduling::queue::{Queue, Wait};
 use crate::windows::WindowState;
 
 /// Prefix of the status message of a blocked request.
@@ -160,7 +161,7 @@ fn waits_in_queue(run: &mut Run<'_>) -> bool {
         run.status.green_since.get_or_insert_with(|| now.clone());
     }
     let blocked_since = run.status.blocked_since.take();
-    let Some(queue::Wait { why, is_long }) = queue::wait_reason(run) else { return false };
+    let Some(Wait { why, is_long }) = queue_wait(run) else { return false };
     run.status.blocked_since = is_long.then(|| blocked_since.unwrap_or(now));
     run.status.message = format!("{WAITS}{why}");
     if let WindowState::Open(open) = windows_now(run) {
@@ -168,6 +169,25 @@ fn waits_in_queue(run: &mut Run<'_>) -> bool {
     }
     run.requeue_in(POLL_SECONDS);
     true
+}
+
+/// Why this request must wait in the queue, if so. Manual requests never wait.
+pub(super) fn queue_wait(run: &Run<'_>) -> Option<Wait> {
+    let StepInput { facts, settings, placement, now, .. } = *run.input;
+    if run.trigger() == Trigger::Manual {
+        return None;
+    }
+    let Some(items) = run.current(&facts.maintenances, Maintenance::SPEC.max_age_seconds) else {
+        return Some(Wait::short("cannot read the other requests"));
+    };
+    if let Some(Item::Malformed(malformed)) = items.iter().find(|item| matches!(item, Item::Malformed(_))) {
+        return Some(Wait::short(format!("{} is malformed and may be ahead in the queue", malformed.object)));
+    }
+    let Some(own) = facts.maintenances.good().find(|listed| listed.metadata.name == run.name()) else {
+        return Some(Wait::short("this Maintenance is not listed by the API yet"));
+    };
+    let queue = Queue::new(facts, settings, placement.map(|leader| leader.node.as_str()), now);
+    queue.wait(own, run.status.green_since.as_ref().and_then(Time::instant))
 }
 
 /// The leader's pod is on the target. Hands over to another replica once no other run is in flight.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::run::Run;
-use super::{StepInput, pending, queue};
+use super::{StepInput, pending};
 use crate::api::record::Maintenance;
 use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Status};
 use crate::facts::Item;
@@ -63,7 +63,7 @@ pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
     let records = input.facts.maintenances.known()?;
     let block = |id| gates::spec_of(id).and_then(|gate| blocking(&run, gate, Moment::Start));
     let exclusive = block(GateId::Exclusive);
-    let queue = if exclusive.is_some() { None } else { Some(queue::wait_reason(&run)?.why) };
+    let queue = if exclusive.is_some() { None } else { Some(pending::queue_wait(&run)?.why) };
     let blocks_queue = exclusive.is_some() && run.status.blocked_since.is_none();
     let others = TURN_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
     let findings: Vec<Finding> = exclusive.into_iter().chain(others).collect();

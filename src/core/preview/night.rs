@@ -1,9 +1,10 @@
 //! Forecasts the next window of each pool: when each node would start, and which nodes would not.
 //!
-//! The forecast applies the rules of [`crate::fleet`] to today's cluster and assumes that every run succeeds. It decides
-//! nothing: each run still evaluates its gates when its turn comes.
+//! The forecast applies the rules of [`crate::scheduling`] to today's cluster and assumes that every run succeeds. It
+//! decides nothing: each run still evaluates its gates when its turn comes.
 
 mod durations;
+mod requested;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -16,9 +17,10 @@ use crate::api::{Action, Finding, GateId, Reason, Trigger, Verdict};
 use crate::config::{Mode, Zone};
 
 pub use durations::{Basis, Estimate};
+pub use requested::{NewRequest, add_queue_delays};
 
 /// What the forecast needs to know of a node's [`Preview`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Entry {
     node: String,
     scope: String,

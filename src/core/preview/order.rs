@@ -9,10 +9,8 @@ use super::{Input, records};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
-use crate::fleet::{Fleet, Order};
-use crate::plan::{QueueKey, queue_key};
-use crate::repeats::Repeats;
 use crate::requests::{HeldBack, held_back, triggers_of};
+use crate::scheduling::queue::Request;
 
 /// A node that would be maintained.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,11 +77,8 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         let free = |name: &&String| !in_flight.iter().any(|run| run.node == **name);
         nodes = all.iter().filter(free).map(|name| without_request(name)).collect();
     }
-    let repeats = Repeats::of(input.facts, input.now);
-    nodes.sort_by(|a, b| sort_key(input, &repeats, a).cmp(&sort_key(input, &repeats, b)));
-    let fleet = Fleet::of(input.facts, input.settings);
-    let order = Order::of(&fleet, input.now);
-    nodes.sort_by_cached_key(|one| (!one.manual).then(|| order.stage(&one.node)));
+    let nodes =
+        input.queue().order(nodes.iter().map(|candidate| (request_of(candidate, input.now), candidate.clone())));
     Candidates { nodes, requested, unknown, in_flight }
 }
 
@@ -123,11 +118,9 @@ fn without_request(name: &str) -> Candidate {
     Candidate { node: name.to_owned(), request: None, record: None, since: None, manual: false }
 }
 
-/// Sorts manual requests first, because they are not queued, and the rest in queue order.
-fn sort_key<'a>(input: &Input<'_>, repeats: &Repeats<'_>, one: &'a Candidate) -> (bool, QueueKey<'a>) {
-    let name = one.record.as_ref().unwrap_or(&one.node);
-    // A request without a Maintenance counts as created now. A Maintenance without a creation time is the oldest, as in
-    // the queue.
-    let since = if one.record.is_some() { one.since } else { Some(input.now) };
-    (!one.manual, queue_key(&one.node, since, name, input.leader, repeats))
+/// A request without a Maintenance counts as created now.
+fn request_of(candidate: &Candidate, now: Timestamp) -> Request<'_> {
+    let Candidate { node, record, since, manual, .. } = candidate;
+    let created = if record.is_some() { *since } else { Some(now) };
+    Request { node, name: record.as_ref().unwrap_or(node), created, is_manual: *manual }
 }

@@ -37,11 +37,19 @@ pub struct StartTime {
     pub latest_start: Option<Timestamp>,
     /// A description for users.
     pub message: String,
+    /// Why it would never start, if so.
+    #[serde(skip)]
+    pub why_never: Option<String>,
 }
 
 impl StartTime {
     fn of(when: Begin, message: String) -> Self {
-        Self { when, by_itself: true, opening: None, at: None, latest_start: None, message }
+        Self { when, by_itself: true, opening: None, at: None, latest_start: None, message, why_never: None }
+    }
+
+    fn never(why: String) -> Self {
+        let message = format!("never automatically: {why}");
+        Self { by_itself: false, why_never: Some(why), ..Self::of(Begin::Never, message) }
     }
 }
 
@@ -60,8 +68,7 @@ pub(super) fn start_time(
     }
     let settings = input.settings;
     if settings.windows.is_empty() {
-        let message = "never automatically: no window is configured".to_owned();
-        return StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) };
+        return StartTime::never("no window is configured".to_owned());
     }
     let pool = input.facts.nodes.named(node).and_then(|node| settings.pool_of(node));
     let mut begins = in_windows(settings, pool, at, is_window_blocked(findings));
@@ -121,12 +128,11 @@ fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: 
         }
         None => {
             let duration = crate::text::duration(settings.expected_duration_seconds);
-            let message = if schedule.upcoming(at).next().is_some() {
-                format!("never automatically: no window is as long as the expected run duration ({duration})")
+            StartTime::never(if schedule.upcoming(at).next().is_some() {
+                format!("no window is as long as the expected run duration ({duration})")
             } else {
-                "never automatically: no future window is scheduled".to_owned()
-            };
-            StartTime { by_itself: false, ..StartTime::of(Begin::Never, message) }
+                "no future window is scheduled".to_owned()
+            })
         }
     }
 }

@@ -56,12 +56,14 @@ pub(super) async fn run(
     args: &Reboot,
     session: &Session,
     common: &Common,
-    (spec, scope): (MaintenanceSpec, &Scope),
+    spec: &MaintenanceSpec,
+    scope: &Scope,
     interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
 ) -> anyhow::Result<Exit> {
     let facts = session.facts(SOURCES).await;
     let mut nodes = select(args, &facts)?;
-    sort_for_roll(&mut nodes, session.leader_node(&facts).await.as_deref());
+    let leader = session.leader_node(&facts).await;
+    sort_for_roll(&mut nodes, leader.as_deref());
     let active = session.list(false).await?;
     let named = args.action.or(session.leader_settings().requests.action.filter(|_| args.tonight));
     let mut targets = Vec::with_capacity(nodes.len());
@@ -81,6 +83,9 @@ pub(super) async fn run(
         }
         targets.push(target);
     }
+    if args.tonight {
+        tonight::forecast(session, &facts, leader.as_deref(), &mut targets);
+    }
     drop(facts);
     if args.ask.dry_run {
         let report = Box::pin(dry_run(session, scope, &targets)).await;
@@ -92,7 +97,7 @@ pub(super) async fn run(
             [one] => (one.spec.node_name.clone(), "the node name"),
             all => (all.len().to_string(), "the number of nodes"),
         };
-        confirm(&prompt(&session.cluster(), &spec, &targets, what), &expected, "the answer does not match")?;
+        confirm(&prompt(&session.cluster(), spec, &targets, what), &expected, "the answer does not match")?;
     }
     if args.tonight {
         return Box::pin(tonight::queue(session, common, &targets)).await;

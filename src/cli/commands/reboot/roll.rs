@@ -25,7 +25,7 @@ pub(super) async fn run(
     let mut result = Ok(Exit::Success);
     for (index, (target, row)) in targets.iter().zip(&mut rows).enumerate() {
         let place = format!("{} of {}", index + 1, targets.len());
-        match Box::pin(reboot(session, common, target, (&place, row), interrupts)).await {
+        match Box::pin(reboot(session, common, target, &place, row, interrupts)).await {
             Ok((Exit::Success, returned)) => interrupts = returned,
             other => {
                 // A closed pipe counts as success elsewhere, but here it leaves nodes out.
@@ -56,7 +56,8 @@ async fn reboot(
     session: &Session,
     common: &Common,
     target: &Target,
-    (place, row): (&str, &mut RebootRow),
+    place: &str,
+    row: &mut RebootRow,
     mut interrupts: Interrupts,
 ) -> anyhow::Result<(Exit, Interrupts)> {
     let (node, pending) = load_target(session, &target.spec.node_name).await?;

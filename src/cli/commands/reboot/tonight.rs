@@ -4,8 +4,8 @@ use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::api::{GateId, RequestCause, Status, Trigger};
 use maint_core::config::{Mode, Scope};
 use maint_core::facts::Facts;
-use maint_core::preview::{self, Begin};
-use maint_core::text::{count, sanitize};
+use maint_core::preview::{self, NewRequest};
+use maint_core::text::sanitize;
 
 use super::batch::{Target, print};
 use crate::cli::cluster::Session;
@@ -46,8 +46,8 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
     let input = preview::Input { facts, settings, leader: None, scope: None, manual: false, now, at: None };
     let preview = preview::request(&input, &target.spec, scope, target.action.clone());
     let mut begins = preview.begins;
-    if begins.when == Begin::Never {
-        return never(begins.message.trim_start_matches("never automatically: "), "see `maint windows`");
+    if let Some(why) = &begins.why_never {
+        return never(why, "see `maint windows`");
     }
     // A halt or a hold does not end with the window.
     if let Some(control) =
@@ -59,13 +59,27 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
     Ok(())
 }
 
+/// Adds to the start times how the queue delays them.
+pub(super) fn forecast(session: &Session, facts: &Facts, leader: Option<&str>, targets: &mut [Target]) {
+    let (settings, now) = (session.leader_settings(), session.clock.now());
+    let requests = targets.iter_mut().filter_map(|target| {
+        let created = same_request(target).and_then(Maintenance::created);
+        Some(NewRequest { spec: &target.spec, created, begins: target.begins.as_mut()? })
+    });
+    let input = preview::Input { facts, settings, leader, scope: None, manual: false, now, at: None };
+    preview::add_queue_delays(&input, requests.collect());
+}
+
+fn same_request(target: &Target) -> Option<&Maintenance> {
+    target.pending.iter().find(|pending| MaintenanceSpec { approved: None, ..pending.spec.clone() } == target.spec)
+}
+
 /// Creates the requests. A node that already has the same one keeps it, and its place in the queue.
 pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]) -> anyhow::Result<Exit> {
     let mut rows: Vec<_> = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
     let mut result = Ok(Exit::Success);
     for (target, row) in targets.iter().zip(&mut rows) {
-        let is_same = |record: &&Maintenance| MaintenanceSpec { approved: None, ..record.spec.clone() } == target.spec;
-        let created = match target.pending.iter().find(is_same) {
+        let created = match same_request(target) {
             Some(record) => Ok(record.clone()),
             None => create(session, &target.spec, &target.node, &target.pending).await,
         };
@@ -88,12 +102,6 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
         *row = target.row(RebootResult::Queued, Some(record.name()), starts);
     }
     print(common, &RebootReport::new(rows, session.now()))?;
-    let limit = session.leader_settings().max_nodes_per_window;
-    // Pools have their own limits.
-    if session.leader_settings().pools.is_empty() && usize::try_from(limit).is_ok_and(|limit| limit < targets.len()) {
-        let limit = count(limit, "node");
-        terminal::stderr(&format!("note: max_nodes_per_window allows {limit} in a window; the others wait\n"))?;
-    }
     terminal::stderr("see: maint plan; cancel: maint cancel NODE\n")?;
     result
 }

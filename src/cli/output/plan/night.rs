@@ -7,8 +7,8 @@ use maint_core::preview::{Basis, Estimate, Night, NightRun, Obstacle};
 use maint_core::text::{count, duration, list, sanitize};
 use maint_core::windows::{local, local_and_utc};
 
-use super::super::table::table;
-use super::super::text::push;
+use crate::cli::output::table::table;
+use crate::cli::output::text::push;
 
 /// Maximum number of nodes that are named for one obstacle.
 const MAX_NAMED_NODES: usize = 10;

@@ -6,11 +6,11 @@ use maint_core::api::Status;
 use maint_core::preview::{Begin, Drain, TIME_DEPENDENT_GATES};
 use maint_core::text::{duration, sanitize};
 
-use super::super::style::Style;
-use super::super::table::table;
-use super::super::text::{format_age, push, push_finding, push_not_checked};
 use super::night::push_night;
 use super::{PlanHeader, PlanOrderReport, PlanReport};
+use crate::cli::output::style::Style;
+use crate::cli::output::table::table;
+use crate::cli::output::text::{format_age, push, push_finding, push_not_checked};
 
 /// The last line of both reports.
 const NOTHING_CHANGED: &str = "Nothing was changed.";

@@ -1,18 +1,19 @@
 //! The context that `maint status` shows for the runs: windows and mode, kured's lock, and the request queue.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Phase, Status, Trigger};
 use maint_core::config::Mode;
 use maint_core::facts::{Facts, Item, Observation};
+use maint_core::health::HealthInput;
 use maint_core::kured::{Gating, LockLocations, find_locks, inspect_lock};
-use maint_core::repeats::Repeats;
+use maint_core::scheduling::queue::{Queue, node_of_replica};
 
-use super::super::lock::LockEntryReport;
-use super::super::{Clock, WindowsReport, format_age};
 use super::StatusInput;
+use crate::cli::output::lock::LockEntryReport;
+use crate::cli::output::{Clock, WindowsReport, format_age};
 
 /// Returns kured's locks; none if they cannot be read, which the health verdict reports.
 pub(super) fn locks(facts: &Facts, now: Timestamp) -> Vec<LockEntryReport> {
@@ -78,27 +79,16 @@ pub(super) fn schedule_line(schedule: Option<&WindowsReport>, kured: Gating) -> 
     }
 }
 
-/// Returns the queue position, starting at 1, of each unattended request that is not blocked. The oldest starts first.
-/// The leader's own node goes last regardless of age, which its status message explains.
-pub(super) fn queue_positions<'a>(records: &'a [Maintenance], repeats: &Repeats<'_>) -> Vec<(&'a str, usize)> {
-    let mut waiting: Vec<_> = records
-        .iter()
-        .filter(|record| is_unattended_request(record) && !is_skipped(record))
-        .map(|record| {
-            let created = record.metadata.creation_timestamp.as_ref().map(|time| time.0);
-            (repeats.rank(&record.spec.node_name), created, record.metadata.name.as_deref().unwrap_or_default())
-        })
-        .collect();
-    waiting.sort_unstable();
-    waiting.into_iter().enumerate().map(|(index, (.., name))| (name, index + 1)).collect()
+/// Returns the position, starting at 1, of each request in the queue, by name.
+pub(super) fn queue_positions<'a>(cluster: &HealthInput<'a>) -> BTreeMap<&'a str, usize> {
+    let HealthInput { facts, lease, settings, now, .. } = *cluster;
+    let leader = lease.known().and_then(|lease| node_of_replica(facts, &lease.holder));
+    let queued = Queue::new(facts, settings, leader, now).queued();
+    queued.into_iter().map(|request| request.metadata.name.as_str()).zip(1..).collect()
 }
 
-/// Whether this is a pending unattended request.
-pub(super) fn is_unattended_request(record: &Maintenance) -> bool {
-    record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended
-}
-
-/// Whether gates block a request, so that later requests go first.
-pub(super) fn is_skipped(record: &Maintenance) -> bool {
-    is_unattended_request(record) && record.status.as_ref().is_some_and(|status| status.blocked_since.is_some())
+/// Whether this is a pending unattended request that gates block.
+pub(super) fn is_blocked(record: &Maintenance) -> bool {
+    let is_blocked = record.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
+    record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended && is_blocked
 }

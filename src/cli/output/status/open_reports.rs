@@ -5,7 +5,7 @@ use maint_core::api::Status;
 use maint_core::facts::{Listed, MaintenanceReport};
 use serde::Serialize;
 
-use super::super::format_age;
+use crate::cli::output::format_age;
 
 /// A post-check or sweep that is not clear.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -2,7 +2,7 @@
 
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
 use maint_core::config::Settings;
-use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Source};
+use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Pod, Source};
 use maint_core::plan::record_of;
 use maint_core::report::events;
 use serde_json::{Value, json};
@@ -55,6 +55,7 @@ struct World {
     config_maps: Listed<ConfigMap>,
     daemon_sets: Listed<DaemonSet>,
     maintenances: Listed<maint_core::facts::Maintenance>,
+    own_pods: Listed<Pod>,
     settings: Option<&'static str>,
     lease: Observation<Lease>,
     records: Observation<Vec<Maintenance>>,
@@ -68,6 +69,7 @@ impl World {
             config_maps: known(vec![]),
             daemon_sets: known(vec![]),
             maintenances: known(vec![]),
+            own_pods: known(vec![]),
             settings: None,
             lease: lease("maint-0", "01:29:50"),
             records: known(vec![]),
@@ -82,7 +84,7 @@ impl World {
             daemon_sets: self.daemon_sets.clone(),
             maintenances: self.maintenances.clone(),
             maintenance_reports: known(Vec::new()),
-            own_pods: known(Vec::new()),
+            own_pods: self.own_pods.clone(),
             ..Facts::default()
         };
         let settings = Settings::parse(self.settings.unwrap_or_default(), "f").expect("settings");
@@ -378,7 +380,7 @@ fn shows_queue_positions() {
         });
         record.metadata.name = Some(name.into());
         record.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(created)));
-        record.spec.trigger = trigger.into();
+        (record.spec.node_name, record.spec.trigger) = (name.into(), trigger.into());
         record
     };
     let records = vec![
@@ -387,7 +389,9 @@ fn shows_queue_positions() {
         request("c", "01:00:00", "unattended", false),
         request("m", "01:00:00", "manual", false),
     ];
-    let report = World { records: known(records), ..World::healthy() }.report();
+    let maintenances = known(records.iter().map(|record| Source::item(&json!(record))).collect());
+    let mut world = World { records: known(records), maintenances, ..World::healthy() };
+    let report = world.report();
     let line: Vec<_> = report.runs.iter().map(|run| (run.name.as_str(), run.place, run.passed_over)).collect();
     // A manual request is not queued.
     assert_eq!(line, [("m", None, false), ("c", Some(1), false), ("a", Some(2), false), ("b", None, true)]);
@@ -395,6 +399,18 @@ fn shows_queue_positions() {
     for expected in ["Pending, 1 of 2 in queue", "Pending, 2 of 2 in queue"] {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }
+    let first = |world: &World| world.report().runs.into_iter().find(|run| run.place == Some(1)).unwrap().node;
+    world.own_pods = known(vec![Pod::item(&json!({
+        "metadata": {"name": "maint-0", "namespace": "maint"},
+        "spec": {"nodeName": "c", "containers": []},
+        "status": {"phase": "Running"},
+    }))]);
+    world.lease = lease("maint-0_x", "01:29:50");
+    assert_eq!(first(&world), "a", "the leader's node is last");
+    world.own_pods = known(vec![]);
+    world.nodes = known(["a", "c"].map(|name| node(name, json!({}), json!({}), None)).to_vec());
+    world.settings = Some("pools = [{ name = 'all' }]\n[control_plane]\netcd_members = ['c']");
+    assert_eq!(first(&world), "a", "with pools, a server follows the workers");
 }
 
 #[test]

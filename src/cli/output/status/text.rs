@@ -6,11 +6,11 @@ use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
 
-use super::super::health::problems;
-use super::super::style::Style;
-use super::super::table::table;
-use super::super::text::{format_ago, push, push_finding, push_requests};
 use super::{Leader, NodeRow, RunRow, StatusReport, context};
+use crate::cli::output::health::problems;
+use crate::cli::output::style::Style;
+use crate::cli::output::table::table;
+use crate::cli::output::text::{format_ago, push, push_finding, push_requests};
 
 /// The most node names in one line.
 const MAX_NAMES: usize = 5;

@@ -4,8 +4,10 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::SourceId::{LonghornReplicas, Maintenances, Nodes};
+use crate::api::record::MaintenanceSpec;
 use crate::config::Settings;
 use crate::gates::testing::{World, longhorn_replica, node, now};
+use crate::preview::start::start_time;
 
 const WORKERS: [&str; 6] = ["a1", "a2", "a3", "b1", "b2", "b3"];
 /// The latest start is 02:20.
@@ -33,16 +35,7 @@ fn run(node: &str, phase: &str, start: &str, end: &str) -> Value {
 
 fn entry(node: &str) -> Entry {
     let (node, scope) = (node.to_owned(), "reboot".to_owned());
-    Entry {
-        node,
-        scope,
-        manual: false,
-        uses_kured: false,
-        by_itself: true,
-        earliest: Some(now()),
-        block: None,
-        own_block: None,
-    }
+    Entry { node, scope, by_itself: true, earliest: Some(now()), ..Entry::default() }
 }
 
 fn forecast(world: &mut World, config: &str, entries: &[Entry]) -> Night {
@@ -71,7 +64,7 @@ fn summary(night: &Night) -> String {
 fn nodes_start_as_the_rules_allow() {
     let pool = |more: &str| format!("[[pools]]\nname = 'all'\nmax_unavailable = 2\n{more}");
     let all = ["worker1", "b1", "b2", "b3", "a1", "a2", "a3"];
-    let rows: [(&str, String, &[&str], fn(&mut World), &str); 10] = [
+    let rows: [(&str, String, &[&str], fn(&mut World), &str); 11] = [
         ("one node per window", String::new(), &["a2", "a1"], |_| {}, "a2 01:00 -a1 window-full"),
         ("in sequence", "max_nodes_per_window = 3".into(), &["worker1", "a1"], |_| {}, "worker1 01:00 | a1 01:10"),
         (
@@ -87,6 +80,13 @@ fn nodes_start_as_the_rules_allow() {
             &all,
             |_| {},
             "a1* 01:00 | a2 01:40 a3 01:40 | b1 02:20 b2 02:20 -worker1 no-time -b3 no-time",
+        ),
+        (
+            "a soak keeps no slot outside its pool",
+            pool("selector = 'topology.kubernetes.io/zone=a'\nsoak_seconds = 1800"),
+            &["a1", "b1"],
+            |_| {},
+            "a1* 01:00 | b1 01:10",
         ),
         (
             "a shared volume",
@@ -185,4 +185,28 @@ fn durations_come_from_the_closest_history() {
         [(300, Basis::Pool, 4), (240, Basis::Node, 3), (240, Basis::Cluster, 5), (600, Basis::Configured, 0)]
     );
     assert_eq!(night.ends_at, "2026-11-30T01:23:00Z".parse().ok());
+}
+
+#[test]
+fn a_new_request_starts_behind_the_queue() {
+    let rows = [
+        ("max_nodes_per_window = 2", "OutsideWindow", "; the turn of a2 is expected at Mon 2026-11-30 01:10"),
+        ("", "OutsideWindow", "; a2 is not expected in that window: at most 1 node per window"),
+        ("", "NodeOnHold", ""),
+    ];
+    for (config, blocker, expected) in rows {
+        let mut world = world();
+        world.of(Maintenances).push(json!({
+            "metadata": {"name": "b1-1", "creationTimestamp": "2026-11-29T12:00:00Z"},
+            "spec": {"nodeName": "b1", "scope": "reboot", "trigger": "unattended"},
+            "status": {"phase": "Pending", "findings": [{"status": "block", "reason": blocker}]},
+        }));
+        let (facts, settings) = (&world.case().facts, &Settings::parse(&format!("{BASE}{config}"), "f").unwrap());
+        let input = Input { facts, settings, leader: None, scope: None, manual: false, now: now(), at: None };
+        let alone = start_time(&input, "a2", Trigger::Unattended, false, &[], None);
+        let (spec, mut begins) = (MaintenanceSpec { node_name: "a2".into(), ..Default::default() }, alone.clone());
+        add_queue_delays(&input, vec![NewRequest { spec: &spec, created: None, begins: &mut begins }]);
+        let added = begins.message.strip_prefix(&alone.message).unwrap();
+        assert!(added.starts_with(expected) && added.is_empty() == expected.is_empty(), "{blocker}: {added}");
+    }
 }

@@ -1,6 +1,7 @@
 //! Steps through a night from one event to the next, and starts each waiting node as soon as the rules allow it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
 use jiff::Timestamp;
 
@@ -9,10 +10,11 @@ use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
 use crate::api::{Action, after};
 use crate::config::Pool;
 use crate::facts::Node;
-use crate::fleet::{CanaryNode, Fleet, Members, Order, Place, Quorums, Stage, is_active, kured_concurrency};
+use crate::fleet::{CanaryNode, Members, Order, Place, Quorums, Stage, is_active};
 use crate::gates::nodes;
 use crate::gates::reading::departure;
 use crate::preview::Input;
+use crate::scheduling::queue::{Queue, Usage};
 use crate::text::count;
 use crate::windows::WindowState;
 
@@ -28,13 +30,19 @@ struct Slot<'a> {
     frees: Timestamp,
 }
 
+impl Slot<'_> {
+    fn is_soaking(&self, now: Timestamp) -> bool {
+        self.ends <= now && self.frees < Timestamp::MAX
+    }
+}
+
 /// A pool, or the nodes without one, in its next window occurrence.
 struct Round<'a> {
     window: NightWindow,
     /// The nodes that have started in the occurrence.
     started: BTreeSet<&'a str>,
-    /// When its canary has succeeded and soaked. `None` if the next node to start is the canary.
-    canary_ends: Option<Timestamp>,
+    /// A canary that has started counts as soaking until its slot is free.
+    canary: CanaryNode<'a>,
 }
 
 /// Requests that the same limits and order apply to.
@@ -56,11 +64,9 @@ struct Waiting<'a> {
 
 struct Timeline<'a> {
     input: Input<'a>,
-    fleet: Fleet<'a>,
+    queue: Queue<'a>,
     durations: Durations<'a>,
     quorums: Quorums<'a>,
-    /// kured's `--concurrency`, if kured is installed.
-    concurrency: Option<usize>,
     now: Timestamp,
     slots: Vec<Slot<'a>>,
     rounds: BTreeMap<Option<&'a str>, Round<'a>>,
@@ -101,20 +107,15 @@ fn soak_end(place: &Place<'_>, ends: Timestamp) -> Timestamp {
     after(ends, place.pool.map_or(0, |pool| pool.soak_seconds))
 }
 
-fn is_reached(number: usize, limit: u32) -> bool {
-    usize::try_from(limit).is_ok_and(|limit| number >= limit)
-}
-
 impl<'a> Timeline<'a> {
     fn new(input: Input<'a>) -> Self {
         let Input { facts, settings, now, at, .. } = input;
-        let fleet = Fleet::of(facts, settings);
+        let queue = input.queue();
         let mut timeline = Self {
             input,
-            durations: Durations::of(&input, &fleet),
-            fleet,
+            durations: Durations::of(&input, &queue.fleet),
+            queue,
             quorums: if settings.is_parallel() { Quorums::of(facts, settings) } else { Quorums::default() },
-            concurrency: kured_concurrency(facts),
             now: at.unwrap_or(now),
             slots: Vec::new(),
             rounds: BTreeMap::new(),
@@ -128,11 +129,11 @@ impl<'a> Timeline<'a> {
     fn occupied_slots(&self) -> Vec<Slot<'a>> {
         let Input { facts, settings, now, .. } = self.input;
         let idle = |node: &'a str, frees| {
-            let place = self.fleet.place(node);
+            let place = self.queue.fleet.place(node);
             (node, Slot { node, place, members: Members::new(), uses_kured: false, ends: Timestamp::MIN, frees })
         };
         let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
-        let soaking = settings.pools.iter().flat_map(|pool| self.fleet.soaking(pool, now));
+        let soaking = settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now));
         slots.extend(soaking.map(|(node, frees)| idle(node, frees)));
         let is_down = |node: &&Node| {
             let is_unavailable = node.is_cordoned() || departure(node).is_some() || nodes::not_ready(node).is_some();
@@ -141,9 +142,9 @@ impl<'a> Timeline<'a> {
         slots.extend(facts.nodes.good().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
         let held = facts.maintenances.good().filter(|run| run.in_flight() && !is_active(run));
         slots.extend(held.map(|run| idle(&run.node_name, Timestamp::MAX)));
-        for run in self.fleet.active() {
-            let (node, place) = (run.node_name.as_str(), self.fleet.place(&run.node_name));
-            let seconds = self.durations.estimate(&self.fleet, node, &run.scope).seconds;
+        for run in self.queue.fleet.active() {
+            let (node, place) = (run.node_name.as_str(), self.queue.fleet.place(&run.node_name));
+            let seconds = self.durations.estimate(&self.queue.fleet, node, &run.scope).seconds;
             let ends = after(run.started_at.unwrap_or(now), seconds).max(now);
             slots.insert(
                 node,
@@ -164,7 +165,7 @@ impl<'a> Timeline<'a> {
     fn open_rounds(&mut self, entries: impl Iterator<Item = &'a Entry>) {
         let mut firsts: BTreeMap<Option<&str>, (Timestamp, Option<&Pool>)> = BTreeMap::new();
         for entry in entries.filter(|entry| !entry.manual) {
-            let (place, Some(earliest)) = (self.fleet.place(&entry.node), entry.earliest) else { continue };
+            let (place, Some(earliest)) = (self.queue.fleet.place(&entry.node), entry.earliest) else { continue };
             let first = firsts.entry(place.pool_name()).or_insert((earliest, place.pool));
             first.0 = first.0.min(earliest);
         }
@@ -177,22 +178,21 @@ impl<'a> Timeline<'a> {
                 latest_start: open.latest_start.min(after(open.opening.ends_at, -1)),
                 time_zone: open.opening.zone.clone(),
             };
-            let canary_ends = match pool.map(|pool| self.fleet.canary(pool, &window.opening, self.now)) {
-                None | Some(CanaryNode::Passed) => Some(Timestamp::MIN),
-                Some(CanaryNode::Next) => None,
-                Some(CanaryNode::Soaking(_, until)) => Some(until),
+            let canary = match pool.map(|pool| self.queue.fleet.canary(pool, &window.opening, self.now)) {
                 Some(CanaryNode::Running(node) | CanaryNode::Down(node)) => {
-                    Some(self.slots.iter().find(|slot| slot.node == node).map_or(Timestamp::MAX, |slot| slot.frees))
+                    let slot = self.slots.iter().find(|slot| slot.node == node);
+                    CanaryNode::Soaking(node, slot.map_or(Timestamp::MAX, |slot| slot.frees))
                 }
+                other => other.unwrap_or(CanaryNode::Passed),
             };
-            let started = self.fleet.started(pool, &window.opening);
-            self.rounds.insert(name, Round { window, started, canary_ends });
+            let started = self.queue.fleet.started(pool, &window.opening);
+            self.rounds.insert(name, Round { window, started, canary });
         }
     }
 
     /// Why the windows exclude a node from its pool's round.
     fn window_obstacle(&self, entry: &Entry) -> Option<(Obstacle, String)> {
-        let round = self.rounds.get(&self.fleet.place(&entry.node).pool_name());
+        let round = self.rounds.get(&self.queue.fleet.place(&entry.node).pool_name());
         match round.zip(entry.earliest) {
             _ if entry.manual => None,
             Some((round, earliest)) if earliest <= round.window.latest_start => None,
@@ -203,15 +203,16 @@ impl<'a> Timeline<'a> {
 
     /// Why a node's turn did not come.
     fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
-        let place = self.fleet.place(&entry.node);
-        if self.is_limit_reached(&place, &entry.node, |slot| slot.frees == Timestamp::MAX) {
+        let place = self.queue.fleet.place(&entry.node);
+        let lasting = self.slots.iter().filter(|slot| slot.frees == Timestamp::MAX).map(|slot| slot.node);
+        if self.queue.fleet.free_slots_beside(&entry.node, lasting, iter::empty()) == 0 {
             return (Obstacle::Blocked, "too many other nodes are unavailable".to_owned());
         }
         let round = self.rounds.get(&place.pool_name());
-        if round.is_some_and(|round| round.canary_ends == Some(Timestamp::MAX)) {
+        if round.is_some_and(|round| matches!(round.canary, CanaryNode::Soaking(_, until) if until == Timestamp::MAX)) {
             return (Obstacle::Blocked, "the canary of its pool has not recovered".to_owned());
         }
-        match self.fleet.nodes_per_window(place.pool).filter(|_| self.is_window_full(&place)) {
+        match self.queue.fleet.nodes_per_window(place.pool).filter(|_| self.is_window_full(&place)) {
             Some(limit) => {
                 let of_pool = place.pool_name().map(|pool| format!(" of pool {pool}")).unwrap_or_default();
                 let limit = count(limit, "node");
@@ -223,17 +224,17 @@ impl<'a> Timeline<'a> {
 
     /// Starts as many of the nodes as the night allows.
     fn play(&mut self, entries: &[&'a Entry]) {
-        let order = Order::of(&self.fleet, self.input.now);
+        let order = Order::of(&self.queue.fleet, self.input.now);
         let lane_of = |entry: &Entry| {
             let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
-            Lane { is_unattended: !entry.manual, stage, pool: self.fleet.place(&entry.node).pool_name() }
+            Lane { is_unattended: !entry.manual, stage, pool: self.queue.fleet.place(&entry.node).pool_name() }
         };
         let mut entries: Vec<(Lane<'a>, &'a Entry)> = entries.iter().map(|entry| (lane_of(entry), *entry)).collect();
         entries.sort_by_key(|(lane, _)| (lane.is_unattended, lane.stage));
         let mut lanes: Vec<(Lane<'a>, Place<'a>, usize)> = Vec::new();
         let mut waiting = Vec::new();
         for (lane, entry) in entries {
-            let place = self.fleet.place(&entry.node);
+            let place = self.queue.fleet.place(&entry.node);
             let position = lanes.iter().position(|(known, ..)| *known == lane).unwrap_or(lanes.len());
             match lanes.get_mut(position) {
                 Some((_, _, left)) => *left += 1,
@@ -276,18 +277,16 @@ impl<'a> Timeline<'a> {
 
     fn is_window_full(&self, place: &Place<'_>) -> bool {
         let started = self.rounds.get(&place.pool_name()).map_or(0, |round| round.started.len());
-        self.fleet.nodes_per_window(place.pool).is_some_and(|limit| is_reached(started, limit))
+        self.queue
+            .fleet
+            .nodes_per_window(place.pool)
+            .is_some_and(|limit| usize::try_from(limit).is_ok_and(|limit| started >= limit))
     }
 
     /// Whether the node's window admits another run now.
     fn is_window_open(&self, place: &Place<'_>) -> bool {
         let is_now = |round: &Round<'_>| (round.window.starts_at..=round.window.latest_start).contains(&self.now);
         self.rounds.get(&place.pool_name()).is_some_and(is_now) && !self.is_window_full(place)
-    }
-
-    fn is_limit_reached(&self, place: &Place<'_>, node: &str, counts: impl Fn(&Slot<'_>) -> bool) -> bool {
-        let others = self.slots.iter().filter(|slot| counts(slot) && slot.node != node && place.counts(&slot.place));
-        is_reached(others.count(), self.fleet.limit(place.pool))
     }
 
     fn running(&self) -> impl Iterator<Item = &Slot<'a>> {
@@ -297,20 +296,21 @@ impl<'a> Timeline<'a> {
     /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of requests.
     fn is_turn_of(&self, one: &Waiting<'a>, lanes: &[(Lane<'a>, Place<'a>, usize)]) -> bool {
         let Some((own, ..)) = lanes.get(one.lane) else { return false };
-        if own.is_unattended {
-            let canary_ends = self.rounds.get(&own.pool).and_then(|round| round.canary_ends);
-            let is_ahead = |(lane, place, left): &(Lane<'a>, Place<'a>, usize)| {
-                lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(place)
-            };
-            if !self.is_window_open(&one.place)
-                || canary_ends.is_some_and(|ends| self.now < ends)
-                || lanes.iter().any(is_ahead)
-            {
-                return false;
-            }
+        let is_ahead = |(lane, place, left): &(Lane<'a>, Place<'a>, usize)| {
+            lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(place)
+        };
+        if own.is_unattended && (!self.is_window_open(&one.place) || lanes.iter().any(is_ahead)) {
+            return false;
         }
-        self.concurrency.is_none_or(|limit| self.running().count() < limit)
-            && !self.is_limit_reached(&one.place, &one.entry.node, |_| true)
+        let (node, now) = (one.entry.node.as_str(), self.now);
+        let nodes =
+            |soaking| self.slots.iter().filter(move |slot| slot.is_soaking(now) == soaking).map(|slot| slot.node);
+        let window = self.rounds.get(&own.pool).filter(|_| own.is_unattended).map(|round| match round.canary {
+            CanaryNode::Soaking(_, until) if until <= now => (round.started.len(), CanaryNode::Passed),
+            canary => (round.started.len(), canary),
+        });
+        let left_of_limit = self.queue.fleet.free_slots_beside(node, nodes(false), nodes(true));
+        self.queue.free_slots(node, Usage { left_of_limit, running: self.running().count(), window }) > 0
     }
 
     /// Checks whether the node may be down together with the nodes that are in a run.
@@ -322,7 +322,7 @@ impl<'a> Timeline<'a> {
             is_alone
                 || slot.node == node
                 // Another action holds kured's lock for the entire run.
-                || (self.concurrency.is_some() && slot.uses_kured != one.entry.uses_kured)
+                || (self.queue.concurrency.is_some() && slot.uses_kured != one.entry.uses_kured)
                 || one.place.separation(&slot.place).is_some()
                 || self.quorums.shared_volume(node, slot.node).is_some()
         };
@@ -337,14 +337,16 @@ impl<'a> Timeline<'a> {
     fn start(&mut self, one: &Waiting<'a>) {
         let Waiting { entry, place, .. } = *one;
         let node = entry.node.as_str();
-        let duration = self.durations.estimate(&self.fleet, node, &entry.scope);
+        let duration = self.durations.estimate(&self.queue.fleet, node, &entry.scope);
         let ends = after(self.now, duration.seconds.max(1));
         let frees = soak_end(&place, ends);
         let (mut opening, mut canary) = (None, false);
         if let Some(round) = self.rounds.get_mut(&place.pool_name()).filter(|_| !entry.manual) {
             opening = Some(round.window.opening.clone());
-            canary = round.canary_ends.is_none();
-            round.canary_ends.get_or_insert(frees);
+            canary = round.canary == CanaryNode::Next;
+            if canary {
+                round.canary = CanaryNode::Soaking(node, frees);
+            }
             round.started.insert(node);
         }
         let latest = self.runs.last().map_or(0, |run| run.group);

@@ -8,11 +8,10 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::super::run::Run;
-use super::Wait;
-use crate::api::{Phase, Reason, Time, Trigger, after};
+use super::{Queue, Usage, Wait};
+use crate::api::{Phase, Reason, after};
 use crate::facts::Maintenance;
-use crate::fleet::{self, CanaryNode, Fleet, Order, Place};
+use crate::fleet::{CanaryNode, Order, Place};
 use crate::windows::{Open, WindowState};
 
 /// How long a request that a gate blocks keeps its place. Two polls in an open window.
@@ -46,40 +45,38 @@ struct Group {
     changed_at: Timestamp,
 }
 
-struct Queue<'r, 'a> {
-    run: &'r Run<'a>,
-    fleet: &'r Fleet<'a>,
-    groups: BTreeMap<Option<&'a str>, Group>,
+/// The queue as one request sees it.
+struct View<'q, 'a> {
+    queue: &'q Queue<'a>,
+    own: &'q Maintenance,
     place: Place<'a>,
+    passing_since: Option<Timestamp>,
+    groups: BTreeMap<Option<&'a str>, Group>,
 }
 
-/// Why `own` must wait, if so. `is_ahead` orders the requests of one stage.
-pub(super) fn wait<'a>(run: &Run<'a>, own: &Maintenance, is_ahead: impl Fn(&'a Maintenance) -> bool) -> Option<Wait> {
-    let fleet = Fleet::of(run.input.facts, run.input.settings);
-    let (queue, order) = (Queue::new(run, &fleet), Order::of(&fleet, run.input.now));
-    let stage = order.stage(run.node_name());
-    let is_request = |one: &&Maintenance| {
-        one.phase == Phase::Pending && one.trigger == Trigger::Unattended && one.metadata.name != own.metadata.name
-    };
+/// Why `own` must wait, if so.
+pub(super) fn wait(queue: &Queue<'_>, own: &Maintenance, passing_since: Option<Timestamp>) -> Option<Wait> {
+    let (view, order) = (View::new(queue, own, passing_since), Order::of(&queue.fleet, queue.now));
+    let stage = order.stage(&own.node_name);
     let mut ahead = Vec::new();
-    for one in run.input.facts.maintenances.good().filter(is_request) {
-        let (place, theirs) = (fleet.place(&one.node_name), order.stage(&one.node_name));
-        let Some(group) = queue.groups.get(&place.pool_name()) else { continue };
-        if theirs.precedes(&stage) && queue.holds_stage(one, group) {
+    for other in queue.unattended().filter(|other| other.metadata.name != own.metadata.name) {
+        let (place, theirs) = (queue.fleet.place(&other.node_name), order.stage(&other.node_name));
+        let Some(group) = view.groups.get(&place.pool_name()) else { continue };
+        if theirs.precedes(&stage) && view.holds_stage(other, group) {
             let repeats =
                 stage.is_repeating().then(|| "a node that keeps needing a reboot is maintained last".to_owned());
-            return Some(Wait { why: repeats.unwrap_or_else(|| queue.describe_stage(&place)), is_long: true });
+            return Some(Wait { why: repeats.unwrap_or_else(|| view.describe_stage(&place)), is_long: true });
         }
-        let competes = place.pool_name() == queue.place.pool_name() || (place.is_server && queue.place.is_server);
+        let competes = place.pool_name() == view.place.pool_name() || (place.is_server && view.place.is_server);
         let is_same_stage = !theirs.precedes(&stage) && !stage.precedes(&theirs);
-        if competes && is_same_stage && is_ahead(one) && queue.holds_slot(one, own, group) {
-            ahead.push(one);
+        if competes && is_same_stage && queue.is_ahead(other, own) && view.holds_slot(other, group) {
+            ahead.push(other);
         }
     }
-    if ahead.len() < queue.free_slots() {
+    if ahead.len() < queue.free_slots(&own.node_name, view.usage()) {
         return None;
     }
-    Some(match ahead.into_iter().min_by_key(|one| (one.created, &one.metadata.name)) {
+    Some(match ahead.into_iter().min_by_key(|other| (other.created, &other.metadata.name)) {
         Some(first) => Wait::behind(first),
         None => Wait { why: "no slot is free".to_owned(), is_long: true },
     })
@@ -89,30 +86,31 @@ fn waits_for_turn(request: &Maintenance) -> bool {
     request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| TURN_REASONS.contains(&reason)))
 }
 
-impl<'r, 'a> Queue<'r, 'a> {
-    fn new(run: &'r Run<'a>, fleet: &'r Fleet<'a>) -> Self {
-        let (settings, now) = (run.input.settings, run.input.now);
+impl<'q, 'a> View<'q, 'a> {
+    fn new(queue: &'q Queue<'a>, own: &'q Maintenance, passing_since: Option<Timestamp>) -> Self {
+        let (fleet, settings, now) = (&queue.fleet, queue.settings, queue.now);
         let mut groups = BTreeMap::new();
         for pool in settings.pools.iter().map(Some).chain([None]) {
             let WindowState::Open(open) = settings.schedule_of(pool).state(now) else { continue };
             let ended =
-                fleet.runs_of(pool).filter(|one| one.phase != Phase::Pending).filter_map(|one| one.step_started);
+                fleet.runs_of(pool).filter(|run| run.phase != Phase::Pending).filter_map(|run| run.step_started);
             let soaked = ended.map(|at| after(at, pool.map_or(0, |pool| pool.soak_seconds)));
             let changed_at = soaked.fold(open.opening.starts_at, Timestamp::max);
             groups.insert(pool.map(|pool| pool.name.as_str()), Group { open, changed_at });
         }
-        Self { run, fleet, groups, place: fleet.place(run.node_name()) }
+        Self { queue, own, place: fleet.place(&own.node_name), passing_since, groups }
     }
 
     /// Whether less than this time has passed since the group changed or this request's gates started to pass.
     fn is_recent(&self, group: &Group, seconds: i64) -> bool {
-        let passing = self.run.status.green_since.as_ref().and_then(Time::instant);
-        self.run.input.now < after(passing.map_or(group.changed_at, |since| since.max(group.changed_at)), seconds)
+        self.queue.now
+            < after(self.passing_since.map_or(group.changed_at, |since| since.max(group.changed_at)), seconds)
     }
 
     /// Whether a request of an earlier stage is still expected to start.
     fn holds_stage(&self, request: &Maintenance, group: &Group) -> bool {
-        let mut busy_pools = self.fleet.active().map(|one| self.fleet.place(&one.node_name).pool_name());
+        let fleet = &self.queue.fleet;
+        let mut busy_pools = fleet.active().map(|run| fleet.place(&run.node_name).pool_name());
         if waits_for_turn(request) {
             busy_pools.any(|pool| pool.is_some()) || self.is_recent(group, WAITING_SECONDS)
         } else {
@@ -122,38 +120,22 @@ impl<'r, 'a> Queue<'r, 'a> {
     }
 
     /// Whether a request that is ahead in the same stage is expected to take a slot.
-    fn holds_slot(&self, request: &Maintenance, own: &Maintenance, group: &Group) -> bool {
-        let is_senior = self.is_on_leader() || request.created.map(|at| after(at, SENIORITY_SECONDS)) < own.created;
+    fn holds_slot(&self, request: &Maintenance, group: &Group) -> bool {
+        let is_on_leader = self.queue.leader == Some(self.own.node_name.as_str());
+        let is_senior = is_on_leader || request.created.map(|at| after(at, SENIORITY_SECONDS)) < self.own.created;
         let has_conflict = request.blockers.iter().any(|reason| reason == Reason::ParallelRunConflict.as_str());
         !request.blocked
             || (is_senior && waits_for_turn(request) && !has_conflict && self.is_recent(group, BLOCKED_SECONDS))
     }
 
-    fn is_on_leader(&self) -> bool {
-        self.run.input.placement.is_some_and(|placement| placement.node == self.run.node_name())
-    }
-
-    /// How many requests can start now. The gates enforce the limits; this number only decides who starts.
-    fn free_slots(&self) -> usize {
-        let (fleet, input, pool) = (self.fleet, self.run.input, self.place.pool);
-        let mut free = fleet.free_slots(self.run.node_name(), input.now);
-        if self.place.is_server || self.is_on_leader() {
-            free = free.min(1);
-        }
-        if let Some(concurrency) = fleet::kured_concurrency(input.facts) {
-            free = free.min(concurrency.saturating_sub(fleet.active().count()));
-        }
-        let Some(group) = self.groups.get(&self.place.pool_name()) else { return free };
-        let occurrence = group.open.opening.id();
-        if let Some(limit) = fleet.nodes_per_window(pool) {
-            let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            free = free.min(limit.saturating_sub(fleet.started(pool, &occurrence).len()));
-        }
-        match pool.map(|pool| fleet.canary(pool, &occurrence, input.now)) {
-            None | Some(CanaryNode::Passed) => free,
-            Some(CanaryNode::Next | CanaryNode::Down(_)) => free.min(1),
-            Some(CanaryNode::Running(_) | CanaryNode::Soaking(..)) => 0,
-        }
+    fn usage(&self) -> Usage<'a> {
+        let (fleet, now, pool) = (&self.queue.fleet, self.queue.now, self.place.pool);
+        let window = self.groups.get(&self.place.pool_name()).map(|group| {
+            let occurrence = group.open.opening.id();
+            let canary = pool.map_or(CanaryNode::Passed, |pool| fleet.canary(pool, &occurrence, now));
+            (fleet.started(pool, &occurrence).len(), canary)
+        });
+        Usage { left_of_limit: fleet.free_slots(&self.own.node_name, now), running: fleet.active().count(), window }
     }
 
     fn describe_stage(&self, earlier: &Place<'_>) -> String {

@@ -1,0 +1,3 @@
+//! Decides which request starts next.
+
+pub mod queue;

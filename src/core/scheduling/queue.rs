@@ -1,0 +1,167 @@
+//! The order of requests, and how many may start. The reconciler, the forecast and the commands all use it.
+//!
+//! Manual requests are not queued. The others start stage by stage, and the oldest first, so none starves. The leader's
+//! node is last in its stage, because it needs a leader change. A blocked request is skipped until it is unblocked, so
+//! that one unhealthy node does not delay all others. A request that a run blocked keeps its position until it has been
+//! evaluated after that run. The gates enforce the limits; the queue only decides who starts. If runs may overlap,
+//! `parallel` adds its rules.
+
+mod parallel;
+
+use jiff::Timestamp;
+
+use crate::api::{GateId, Phase, Reason, Trigger, after};
+use crate::config::Settings;
+use crate::facts::{Facts, Maintenance};
+use crate::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
+use crate::repeats::{Rank, Repeats};
+
+/// How long after the end of a run its block can still be in another request's status. Two polls in an open window.
+const STALE_BLOCK_SECONDS: i64 = 60;
+
+/// What the order depends on. The Maintenance need not exist yet.
+#[derive(Debug, Clone, Copy)]
+pub struct Request<'a> {
+    /// The node.
+    pub node: &'a str,
+    /// The name of the Maintenance, or else of the node.
+    pub name: &'a str,
+    /// When it was created. Without a time it is the oldest.
+    pub created: Option<Timestamp>,
+    /// Whether it is a manual request.
+    pub is_manual: bool,
+}
+
+impl<'a> From<&'a Maintenance> for Request<'a> {
+    fn from(maintenance: &'a Maintenance) -> Self {
+        let Maintenance { node_name, metadata, created, trigger, .. } = maintenance;
+        Self { node: node_name, name: &metadata.name, created: *created, is_manual: *trigger == Trigger::Manual }
+    }
+}
+
+/// Why a request waits in the queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Wait {
+    /// A description for users.
+    pub why: String,
+    /// It waits for another stage, a slot or the leader's node, and counts as blocked meanwhile.
+    pub is_long: bool,
+}
+
+impl Wait {
+    /// A wait that does not count as a block.
+    pub fn short(why: impl Into<String>) -> Self {
+        Self { why: why.into(), is_long: false }
+    }
+
+    fn behind(first: &Maintenance) -> Self {
+        Self::short(format!("{} is ahead in the queue ({})", first.node_name, first.metadata.name))
+    }
+}
+
+/// What a node competes with for a slot, now or in a forecast.
+#[derive(Debug, Clone, Copy)]
+pub struct Usage<'a> {
+    /// What the other nodes leave of its limit. See [`Fleet::free_slots`].
+    pub left_of_limit: usize,
+    /// The number of active runs in the cluster.
+    pub running: usize,
+    /// How many nodes of its pool have started in the window occurrence, and their canary. `None` without a window.
+    pub window: Option<(usize, CanaryNode<'a>)>,
+}
+
+/// The queue of a cluster at one time.
+#[derive(Debug, Clone)]
+pub struct Queue<'a> {
+    /// The nodes and their runs.
+    pub fleet: Fleet<'a>,
+    /// kured's `--concurrency`, if kured is installed.
+    pub concurrency: Option<usize>,
+    facts: &'a Facts,
+    settings: &'a Settings,
+    leader: Option<&'a str>,
+    repeats: Repeats<'a>,
+    now: Timestamp,
+}
+
+impl<'a> Queue<'a> {
+    /// `leader` is the node that runs the leader's pod, if known.
+    pub fn new(facts: &'a Facts, settings: &'a Settings, leader: Option<&'a str>, now: Timestamp) -> Self {
+        let (fleet, concurrency) = (Fleet::of(facts, settings), kured_concurrency(facts));
+        Self { fleet, concurrency, facts, settings, leader, repeats: Repeats::of(facts, now), now }
+    }
+
+    /// Puts requests in the order in which they start. Manual ones are first.
+    pub fn order<'r, T>(&self, requests: impl IntoIterator<Item = (Request<'r>, T)>) -> Vec<T> {
+        let stages = Order::of(&self.fleet, self.now);
+        let mut requests: Vec<_> = requests.into_iter().collect();
+        requests.sort_by_cached_key(|(request, _)| {
+            ((!request.is_manual).then(|| stages.stage(request.node)), self.key(*request))
+        });
+        requests.into_iter().map(|(_, item)| item).collect()
+    }
+
+    /// The order within a stage: nodes that repeat last, before them the leader's node, then by age, then by name.
+    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, Option<Timestamp>, &'r str) {
+        (self.repeats.rank(request.node), self.leader == Some(request.node), request.created, request.name)
+    }
+
+    /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.
+    pub fn queued(&self) -> Vec<&'a Maintenance> {
+        let mut ended = self.facts.maintenances.good().filter_map(Maintenance::ended);
+        let just_ended = ended.any(|at| self.now < after(at, STALE_BLOCK_SECONDS));
+        let queued = self.unattended().filter(|request| !request.blocked || (just_ended && waited_for_run(request)));
+        self.order(queued.map(|request| (Request::from(request), request)))
+    }
+
+    fn unattended(&self) -> impl Iterator<Item = &'a Maintenance> {
+        let pending = self.facts.maintenances.good().filter(|request| request.phase == Phase::Pending);
+        pending.filter(|request| request.trigger == Trigger::Unattended)
+    }
+
+    /// Why an unattended request must wait, if so. Its gates have passed since `passing_since`.
+    pub fn wait(&self, own: &Maintenance, passing_since: Option<Timestamp>) -> Option<Wait> {
+        if self.settings.is_parallel() {
+            return parallel::wait(self, own, passing_since);
+        }
+        let first = self.queued().into_iter().next().filter(|first| self.is_ahead(first, own))?;
+        // The leader must hand over first, perhaps to the replica on this node. That one takes the Lease only while the
+        // request of its node counts as blocked.
+        Some(Wait { is_long: self.leader == Some(first.node_name.as_str()), ..Wait::behind(first) })
+    }
+
+    /// Whether a request is ahead of another of the same stage.
+    fn is_ahead(&self, request: &Maintenance, other: &Maintenance) -> bool {
+        self.key(request.into()) < self.key(other.into())
+    }
+
+    /// How many requests like that of this node can start.
+    pub fn free_slots(&self, node: &str, usage: Usage<'_>) -> usize {
+        let place = self.fleet.place(node);
+        let (started, canary) = usage.window.unzip();
+        let per_window = self.fleet.nodes_per_window(place.pool).and_then(|limit| usize::try_from(limit).ok());
+        let limits = [
+            (place.is_server || self.leader == Some(node)).then_some(1),
+            self.concurrency.map(|limit| limit.saturating_sub(usage.running)),
+            per_window.zip(started).map(|(limit, started)| limit.saturating_sub(started)),
+            match canary {
+                None | Some(CanaryNode::Passed) => None,
+                Some(CanaryNode::Next | CanaryNode::Down(_)) => Some(1),
+                Some(CanaryNode::Running(_) | CanaryNode::Soaking(..)) => Some(0),
+            },
+        ];
+        limits.into_iter().flatten().fold(usage.left_of_limit, usize::min)
+    }
+}
+
+fn waited_for_run(request: &Maintenance) -> bool {
+    request.waits_since.iter().any(|((gate, reason, _), _)| {
+        gate == GateId::Exclusive.as_str() || reason == Reason::KuredLockHeldByMaint.as_str()
+    })
+}
+
+/// The node of the replica with this identity, which is the name of its pod, `_` and a random suffix.
+pub fn node_of_replica<'a>(facts: &'a Facts, identity: &str) -> Option<&'a str> {
+    let (name, _) = identity.rsplit_once('_')?;
+    facts.own_pods.good().find(|pod| pod.metadata.name == name)?.node_name.as_deref()
+}
