@@ -54,6 +54,7 @@ mod before_commit;
 mod canary;
 mod closing;
 mod commands;
+mod conditions;
 mod drain;
 mod effect;
 mod failure;

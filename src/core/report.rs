@@ -1,8 +1,7 @@
-//! What the service reports: Events, conditions, notifications, window reports and the progress of a run.
+//! What the service reports: Events, notifications, window reports and the progress of a run.
 //!
 //! Reports only present existing findings and evaluate nothing themselves.
 
-pub(crate) mod conditions;
 pub mod delivery;
 mod draining;
 pub mod events;

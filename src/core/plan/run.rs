@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::persist::{finding_of, record_of};
 use super::placement::LeaderPosition;
-use super::{Effect, FINALIZER, Step, StepInput, ownership};
+use super::{Effect, FINALIZER, Step, StepInput, conditions, ownership};
 use crate::api::record::{FindingRecord, MaintenanceStatus};
 use crate::api::{Action, Finding, GateId, Moment, Phase, Reason, Status, Strategy, Time, Trigger, after};
 use crate::config::{RunSettings, Scope};
@@ -74,7 +74,7 @@ impl<'a> Run<'a> {
         if self.status.phase.is_empty() {
             self.status.phase = Phase::Pending.into();
         }
-        super::super::report::conditions::update(&mut self.status, self.input.now);
+        conditions::update(&mut self.status, self.input.now);
         self.skip_idle_dns_write();
         Step {
             status: self.status,

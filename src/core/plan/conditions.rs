@@ -6,7 +6,7 @@ use crate::api::record::{ConditionRecord, MaintenanceStatus};
 use crate::api::{GateId, Outcome, Phase, Status, Strategy, Time};
 
 /// Sets every condition that maint owns. A transition time changes only with the condition's status.
-pub(crate) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
+pub(super) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
     let phase: Phase = status.phase.get().unwrap_or(Phase::Held);
     let rows: [(&str, &str); 8] = [
         ("Ready", condition_status(phase == Phase::Succeeded)),
