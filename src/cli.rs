@@ -21,6 +21,7 @@ mod output;
 mod page;
 mod request;
 mod sim;
+mod subcommands;
 mod terminal;
 #[cfg(test)]
 mod tests;

@@ -3,11 +3,11 @@
 
 mod cache;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use maint_core::api::names;
 use maint_core::config::Settings;
-use maint_core::installation::{Choice, Installation, SettingsSource};
+use maint_core::installation::{Choice, Installation};
 use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, connect_any, install_crypto_provider};
@@ -15,35 +15,10 @@ use maint_engine::observe::installation::{api_server_ips, traces};
 use maint_engine::observe::{KubeReader, LiveObserver};
 use maint_engine::probe::{ProbeIdentity, ProbeServers};
 use maint_engine::runtime::Clock;
-use serde::Serialize;
 
 use super::live::ConnectError;
 use super::{Common, Failure, Output, config, terminal};
 use cache::{Cache, Remembered};
-
-/// The settings that this process uses. It is global, so that no JSON document can omit them.
-static SETTINGS_SOURCE: OnceLock<SettingsSource> = OnceLock::new();
-
-/// Adds the field `settingsSource` to a JSON document, if the subcommand uses settings.
-pub fn with_settings_source(document: impl Serialize) -> impl Serialize {
-    #[derive(Serialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Extended<T> {
-        #[serde(flatten)]
-        document: T,
-        settings_source: &'static SettingsSource,
-    }
-    #[derive(Serialize)]
-    #[serde(untagged)]
-    enum Document<T> {
-        Plain(T),
-        Extended(Extended<T>),
-    }
-    match SETTINGS_SOURCE.get() {
-        None => Document::Plain(document),
-        Some(settings_source) => Document::Extended(Extended { document, settings_source }),
-    }
-}
 
 /// A connection to a cluster, and maint's installation in it.
 pub struct Connection {
@@ -170,7 +145,7 @@ impl Common {
 
     /// Reports once which settings this process uses: on stderr for text, and in each document for JSON.
     pub fn announce(&self, installation: &Installation) -> std::io::Result<()> {
-        if SETTINGS_SOURCE.set(installation.source.clone()).is_ok() && self.output == Output::Text {
+        if terminal::SETTINGS_SOURCE.set(installation.source.clone()).is_ok() && self.output == Output::Text {
             terminal::stderr(&format!("settings: {}\n", sanitize(&installation.source.message)))?;
         }
         Ok(())

@@ -6,19 +6,9 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Command, CommandFactory as _};
 use maint_core::api::UnknownName;
 
+use super::subcommands::{GROUPS, is_subcommand};
 use super::terminal::{self, Stream};
 use super::{Cli, Exit, exit};
-
-/// Every subcommand, in the order of the help.
-const GROUPS: &[(&str, &[&str])] = &[
-    ("See what is happening", &["status", "show", "history", "report", "windows"]),
-    ("Check a cluster (read-only)", &["check", "plan", "doctor", "matrix", "post-check", "explain", "snapshot"]),
-    ("Maintain a node", &["reboot", "run", "approve", "done", "resume", "cancel"]),
-    ("Pause and protect", &["halt", "unhalt", "hold", "release", "breaker", "lock"]),
-    ("Set up", &["init", "config", "notify", "crds", "completion", "version"]),
-    ("Try it without a cluster", &["demo", "sim"]),
-    ("Run in the cluster", &["serve", "canary"]),
-];
 
 const FIRST_STEPS: &str = "\
 Examples:
@@ -83,11 +73,6 @@ const SYNONYMS: &[(&[&str], &str)] = &[
     (&["install", "setup"], "`maint init` suggests a configuration for a cluster"),
     (&["dump"], "`maint snapshot` saves a cluster for --from"),
 ];
-
-/// Whether a word is a subcommand.
-pub fn is_subcommand(word: &str) -> bool {
-    word == "help" || GROUPS.iter().any(|(_, names)| names.contains(&word))
-}
 
 /// The command line with its help. The text around the options is part of the template, where clap does not wrap it.
 pub fn command() -> Command {

@@ -4,6 +4,7 @@
 
 mod escape;
 mod live;
+mod settings_source;
 pub mod wrap;
 
 use std::cell::RefCell;
@@ -15,6 +16,7 @@ use crate::cli::output::{Glyphs, Style};
 use escape::Colors;
 pub use escape::one_line;
 pub use live::{Screen, redraw, with_progress};
+pub use settings_source::SETTINGS_SOURCE;
 
 /// The size assumed for a terminal that does not report one, as rows and columns.
 const DEFAULT_SIZE: (u16, u16) = (24, 80);
@@ -155,7 +157,7 @@ pub fn document(text: &str) -> io::Result<()> {
 
 /// Writes a JSON document to stdout. During [`capture`] it takes one line, so that documents can be streamed.
 pub fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
-    let value = &super::connection::with_settings_source(value);
+    let value = &settings_source::with_settings_source(value);
     let streamed = CAPTURED.try_with(|_| ()).is_ok();
     let text = if streamed { serde_json::to_string(value)? } else { serde_json::to_string_pretty(value)? };
     Ok(document(&format!("{text}\n"))?)

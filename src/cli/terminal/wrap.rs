@@ -6,7 +6,7 @@
 use unicode_width::UnicodeWidthStr as _;
 
 use super::escape::color_at;
-use crate::cli::help::is_subcommand;
+use crate::cli::subcommands::is_subcommand;
 
 /// Programs other than maint that messages suggest.
 const PROGRAMS: [&str; 9] = ["kubectl", "helm", "flux", "ssh", "sudo", "systemctl", "journalctl", "export", "source"];

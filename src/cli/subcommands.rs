@@ -1,0 +1,17 @@
+//! The names of the subcommands.
+
+/// Every subcommand, in the order of the help.
+pub const GROUPS: &[(&str, &[&str])] = &[
+    ("See what is happening", &["status", "show", "history", "report", "windows"]),
+    ("Check a cluster (read-only)", &["check", "plan", "doctor", "matrix", "post-check", "explain", "snapshot"]),
+    ("Maintain a node", &["reboot", "run", "approve", "done", "resume", "cancel"]),
+    ("Pause and protect", &["halt", "unhalt", "hold", "release", "breaker", "lock"]),
+    ("Set up", &["init", "config", "notify", "crds", "completion", "version"]),
+    ("Try it without a cluster", &["demo", "sim"]),
+    ("Run in the cluster", &["serve", "canary"]),
+];
+
+/// Whether a word is a subcommand.
+pub fn is_subcommand(word: &str) -> bool {
+    word == "help" || GROUPS.iter().any(|(_, names)| names.contains(&word))
+}
