@@ -32,7 +32,7 @@ pub use history::{History, history};
 pub use lock::{LockReport, lock};
 pub use notify::notify_test;
 pub use plan::{PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport, order, plan, summary as plan_summary};
-pub use post_check::{LineReport, PostCheckReport, WaitSummary, post_check, post_check_markdown};
+pub use post_check::{PostCheckReport, WaitSummary, post_check, post_check_markdown};
 pub use reboot::{RebootReport, RebootResult, RebootRow, reboot};
 pub use status::{RunRow, StatusInput, StatusReport, status};
 pub use style::{Glyphs, Style};

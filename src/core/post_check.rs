@@ -17,6 +17,7 @@ mod wait;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use serde::Serialize;
 
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict};
 use crate::config::custom::CustomGate;
@@ -43,10 +44,11 @@ pub struct PostCheckInput<'a> {
 }
 
 /// The result of one check.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct CheckEntry {
     /// The ID of the gate or additional check.
-    pub id: &'static str,
+    pub id: String,
     /// The status.
     pub status: Status,
     /// The reason.
@@ -61,6 +63,8 @@ pub struct CheckEntry {
     pub since: Option<Timestamp>,
     /// When an automatic wait ends, such as Longhorn's wait for a replica to return.
     pub until: Option<Timestamp>,
+    /// The command that explains the reason. `None` for a pass.
+    pub hint: Option<String>,
 }
 
 /// The result of a post-check.
@@ -274,19 +278,8 @@ fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &
     found
 }
 
-fn line(id: &'static str, finding: Finding) -> CheckEntry {
-    // Without `..`, so that a new field cannot be forgotten.
-    let Finding {
-        gate: _,
-        status,
-        reason,
-        message,
-        evidence,
-        evidence_left_out,
-        observed_at: _,
-        since,
-        outlook: _,
-        parts: _,
-    } = finding;
-    CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until: None }
+fn line(id: &str, finding: Finding) -> CheckEntry {
+    let hint = finding.hint();
+    let Finding { status, reason, message, evidence, evidence_left_out, since, .. } = finding;
+    CheckEntry { id: id.to_owned(), status, reason, message, evidence, evidence_left_out, since, until: None, hint }
 }

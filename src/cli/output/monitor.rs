@@ -4,12 +4,13 @@ use jiff::Timestamp;
 use maint_core::api::record::{FindingRecord, MaintenanceReport};
 use maint_core::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
 use maint_core::monitor::{acceptance, verdict_of};
+use maint_core::post_check::CheckEntry;
 use maint_core::text::sanitize;
 
+use super::details;
 use super::post_check::push_lines;
 use super::style::Style;
 use super::text::{format_ago, push};
-use super::{LineReport, details};
 
 pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
     let name = report.metadata.name.as_deref().unwrap_or_default();
@@ -44,8 +45,8 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
 }
 
 /// Converts a stored finding. A status from another version is shown as unknown, with its message.
-fn line(stored: &FindingRecord) -> LineReport {
-    LineReport {
+fn line(stored: &FindingRecord) -> CheckEntry {
+    CheckEntry {
         id: sanitize(&stored.gate),
         status: stored.status.parse().unwrap_or(Status::Unknown),
         reason: stored.reason.parse().unwrap_or(Reason::ObservationMalformed),

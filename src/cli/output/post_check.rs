@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{Evidence, Moment, Reason, Status, Verdict, names};
+use maint_core::api::{Evidence, Moment, Status, Verdict, names};
 use maint_core::post_check::{CheckEntry, PostCheck, ids};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -53,42 +53,9 @@ pub struct PostCheckReport {
     /// How long the post-check waited.
     pub waited: WaitSummary,
     /// The checks, worst first.
-    pub lines: Vec<LineReport>,
+    pub lines: Vec<CheckEntry>,
     /// Sources that this input does not provide. They do not affect the verdict.
     pub not_asked: Vec<SkippedSource>,
-}
-
-/// The result of one check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct LineReport {
-    /// ID of the gate, or of a check that is not a gate.
-    pub id: String,
-    /// The status of the check.
-    pub status: Status,
-    /// The machine-readable reason.
-    pub reason: Reason,
-    /// The human-readable message.
-    pub message: String,
-    /// The evidence for the result.
-    pub evidence: Vec<Evidence>,
-    /// Number of omitted evidence entries.
-    pub evidence_left_out: usize,
-    /// When the condition started, if the API reports it.
-    pub since: Option<Timestamp>,
-    /// When the wait ends, for a condition that resolves by itself.
-    pub until: Option<Timestamp>,
-    /// The command that explains the reason; `None` if the check passed.
-    pub hint: Option<String>,
-}
-
-impl From<CheckEntry> for LineReport {
-    fn from(line: CheckEntry) -> Self {
-        // No `..`, so that a new field causes a compile error here.
-        let CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until } = line;
-        let hint = (!is_passing(status)).then(|| format!("maint explain {reason}"));
-        Self { id: id.to_owned(), status, reason, message, evidence, evidence_left_out, since, until, hint }
-    }
 }
 
 const fn is_passing(status: Status) -> bool {
@@ -115,7 +82,7 @@ impl PostCheckReport {
             verdict,
             nodes,
             waited,
-            lines: lines.into_iter().map(LineReport::from).collect(),
+            lines,
             not_asked: not_asked.into_iter().filter_map(|source| SkippedSource::of(source, Moment::Settle)).collect(),
         }
     }
@@ -204,7 +171,7 @@ pub fn post_check(report: &PostCheckReport, style: Style) -> String {
 }
 
 /// Prints one line per check. A check that did not pass is followed by its evidence and hint.
-pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, now: Timestamp) {
+pub(super) fn push_lines(text: &mut String, lines: &[CheckEntry], style: Style, now: Timestamp) {
     let width = ids().into_iter().map(str::len).max().unwrap_or_default();
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     let fold = crate::cli::terminal::folds();
@@ -232,7 +199,7 @@ pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, 
 }
 
 /// Returns the message suffix that gives the age of the condition and the end of its wait.
-fn timing(line: &LineReport, now: Timestamp) -> String {
+fn timing(line: &CheckEntry, now: Timestamp) -> String {
     let mut summary = String::new();
     if let (Some(instant), false) = (line.since, is_passing(line.status)) {
         let _ = write!(summary, "; for {}", format_age(instant, now));

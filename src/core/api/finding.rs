@@ -132,6 +132,11 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// The command that explains the reason. `None` for a pass.
+    pub fn hint(&self) -> Option<String> {
+        (self.status >= Status::Warn).then(|| format!("maint explain {}", self.reason))
+    }
+
     /// The maximum number of evidence entries per finding. Further entries are only counted.
     pub const MAX_EVIDENCE: usize = 20;
 

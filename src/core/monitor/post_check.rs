@@ -191,7 +191,7 @@ fn handle_failure(
 fn to_finding_record(line: &CheckEntry) -> FindingRecord {
     let left_out = line.evidence.len().saturating_sub(MAX_EVIDENCE) + line.evidence_left_out;
     FindingRecord {
-        gate: line.id.to_owned(),
+        gate: line.id.clone(),
         status: line.status.to_string(),
         reason: line.reason.to_string(),
         message: line.message.clone(),

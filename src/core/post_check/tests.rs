@@ -62,7 +62,7 @@ fn healthy_cluster_passes_with_a_message_per_check() {
     let found = check(&case, &[], false);
     assert_eq!(found.verdict, Verdict::Clear, "{found:?}");
     let is_off = |id: &&str| GATES.iter().any(|gate| gate.id.as_str() == *id && gate.default_policy == Policy::Off);
-    let reported: BTreeSet<&str> = found.lines.iter().map(|line| line.id).collect();
+    let reported: BTreeSet<&str> = found.lines.iter().map(|line| line.id.as_str()).collect();
     let expected: BTreeSet<&str> = ids().into_iter().filter(|id| !is_off(id)).collect();
     assert_eq!(reported, expected, "one result per enabled check");
     assert!(found.summary().is_none() && found.skipped.is_empty());

@@ -43,32 +43,11 @@ pub struct FindingReport {
 
 impl From<Finding> for FindingReport {
     fn from(finding: Finding) -> Self {
-        // Without `..`, so that a new field cannot be forgotten.
+        let hint = finding.hint();
         let Finding {
-            gate,
-            status,
-            reason,
-            message,
-            evidence,
-            evidence_left_out,
-            observed_at,
-            since,
-            outlook,
-            parts: _,
+            gate: id, status, reason, message, evidence, evidence_left_out, since, observed_at, outlook, ..
         } = finding;
-        let explained = matches!(status, Status::Block | Status::Unknown | Status::Warn);
-        Self {
-            id: gate,
-            status,
-            reason,
-            message,
-            evidence,
-            evidence_left_out,
-            since,
-            observed_at,
-            outlook,
-            hint: explained.then(|| format!("maint explain {reason}")),
-        }
+        Self { id, status, reason, message, evidence, evidence_left_out, since, observed_at, outlook, hint }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests for the text and Markdown output of a post-check.
 
+use maint_core::api::Reason;
+
 use super::super::{Clock, Glyphs};
 use super::*;
 
@@ -7,10 +9,10 @@ fn now() -> Timestamp {
     "2026-11-30T01:00:00Z".parse().expect("a time")
 }
 
-fn line(id: &'static str, status: Status, reason: Reason, message: &str) -> CheckEntry {
+fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
     let passing = is_passing(status);
     CheckEntry {
-        id,
+        id: id.to_owned(),
         status,
         reason,
         message: message.to_owned(),
@@ -18,6 +20,7 @@ fn line(id: &'static str, status: Status, reason: Reason, message: &str) -> Chec
         evidence_left_out: 0,
         since: None,
         until: None,
+        hint: (!passing).then(|| format!("maint explain {reason}")),
     }
 }
 

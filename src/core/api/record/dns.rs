@@ -54,11 +54,6 @@ impl DnsRecord {
     pub fn had_outage(&self) -> bool {
         self.min_ready == Some(0)
     }
-
-    /// Returns a suffix that reports a DNS outage. It is empty if there was no outage or `message` already reports it.
-    pub fn outage_suffix(&self, message: &str) -> String {
-        if self.had_outage() && !message.contains(&self.to_string()) { format!("; {self}") } else { String::new() }
-    }
 }
 
 /// A short summary for messages.
