@@ -140,6 +140,28 @@ crate::api::names! {
     }
 }
 
+impl Cell {
+    /// The path, as API server and node.
+    pub fn path(&self) -> (&str, &str) {
+        (&self.server, &self.node)
+    }
+
+    /// Whether the fresh dial failed.
+    pub fn is_broken(&self) -> bool {
+        self.verdict == CellVerdict::Broken
+    }
+
+    /// Whether the kubelet responded, even if it is unhealthy.
+    pub const fn is_reached(&self) -> bool {
+        matches!(self.verdict, CellVerdict::Green | CellVerdict::Unhealthy)
+    }
+
+    /// Whether the path fails for this cause.
+    pub fn fails_with(&self, cause: classify::DialFailure) -> bool {
+        self.verdict != CellVerdict::Green && classify::DialFailure::of(&self.detail) == cause
+    }
+}
+
 impl Matrix {
     /// Whether the sweep reuses a result from `since` or earlier, and so cannot show that a path stayed reachable.
     pub fn reuses_results_from(&self, since: Timestamp) -> bool {

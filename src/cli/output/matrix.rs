@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use maint_core::api::names;
 use maint_core::facts::{Listed, Node, Observation, TriState};
-use maint_core::matrix::diagnosis::{Context, Diagnosis, ObservedCell, Problem, Shape, diagnose};
+use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Shape, diagnose};
 use maint_core::matrix::history::path_histories;
 use maint_core::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
 use maint_core::state::HealthyMatrix;
@@ -245,12 +245,11 @@ fn path_count(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> 
 }
 
 fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagnosis {
-    let cells: Vec<ObservedCell<'_>> = matrix.cells.iter().map(ObservedCell::from).collect();
     let known = |node: &'_ Node| node.condition("Ready").map(|ready| ready.status == TriState::True);
     let ready = sweeps.nodes.good().filter_map(|node| Some((node.metadata.name.as_str(), known(node)?))).collect();
     let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
     let partial = matrix.cells.len() < matrix.servers.len() * matrix.nodes.len();
-    diagnose(&cells, &Context { ready, histories: courses, partial })
+    diagnose(&matrix.cells, &Context { ready, histories: courses, partial })
 }
 
 /// The observed value. If there is none, adds the cause to `problems`.

@@ -12,6 +12,7 @@
 //! - It leads to a worker, and fewer than `max_unavailable` workers are affected. This never applies to the target, to
 //!   control-plane nodes or to an API server that does not respond.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::control_plane::serves;
@@ -21,7 +22,8 @@ use super::support::reading::{may_be_a_dump, required, required_value, was_faili
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Facts, Node, Observation};
-use crate::matrix::diagnosis::{Context, ObservedCell, Shape, diagnose};
+use crate::matrix::classify::DialFailure;
+use crate::matrix::diagnosis::{Context, Shape, diagnose};
 use crate::matrix::{self, ApiServer, Cell, CellVerdict, Matrix, Readiness};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -69,10 +71,17 @@ impl ExpectedPath<'_> {
         if detail.is_empty() { cell.verdict.to_string() } else { format!("{}: {detail}", cell.verdict) }
     }
 
-    fn observation(&self) -> ObservedCell<'_> {
-        let (server, node) = (&self.server.name, &self.node.metadata.name);
-        let detail = self.cell.map_or("not in the sweep", |cell| cell.detail.as_str());
-        ObservedCell { server, node, diagonal: self.is_diagonal(), verdict: self.verdict(), detail }
+    fn observation(&self) -> Cow<'_, Cell> {
+        let diagonal = self.is_diagonal();
+        match self.cell {
+            Some(cell) if cell.diagonal == diagonal => Cow::Borrowed(cell),
+            Some(cell) => Cow::Owned(Cell { diagonal, ..cell.clone() }),
+            None => {
+                let (server, node) = (self.server.name.clone(), self.node.metadata.name.clone());
+                let (verdict, detail) = (self.verdict(), self.detail());
+                Cow::Owned(Cell { server, node, diagonal, verdict, detail, milliseconds: 0 })
+            }
+        }
     }
 
     fn evidence(&self) -> Evidence {
@@ -264,12 +273,14 @@ fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message:
 /// Reports the paths that are known to be broken, using the wording of the diagnosis.
 fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
     let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
-    let seen: Vec<ObservedCell<'_>> = paths.iter().map(ExpectedPath::observation).collect();
+    let seen: Vec<Cow<'_, Cell>> = paths.iter().map(ExpectedPath::observation).collect();
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), nodes::not_ready(path.node).is_none()));
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
     let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
         paths.iter().map(|path| ((path.server.name.as_str(), path.node.metadata.name.as_str()), path)).collect();
-    for problem in diagnose(&seen, &context).problems.iter().filter(|problem| problem.is_broken()) {
+    for problem in
+        diagnose(seen.iter().map(AsRef::as_ref), &context).problems.iter().filter(|problem| problem.is_broken())
+    {
         let named =
             |path: &matrix::diagnosis::PathId| by_name.get(&(path.server.as_str(), path.node.as_str())).copied();
         let members: Vec<&ExpectedPath<'_>> = problem.pairs.iter().filter_map(named).collect();
@@ -288,8 +299,7 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
 /// A certificate for other addresses indicates a changed address or a stale tunnel that ends at the API server's own
 /// kubelet (k3s#5852). It does not mean that the certificate expired.
 fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
-    let texts = paths.iter().filter_map(|path| path.cell).map(|cell| cell.detail.as_str());
-    if texts.into_iter().any(|text| text.contains("x509") && text.contains("valid for")) {
+    if paths.iter().filter_map(|path| path.cell).any(|cell| cell.fails_with(DialFailure::OtherKubelet)) {
         ", and a different kubelet responded (stale tunnel or changed address, not an expired certificate)"
     } else {
         ""

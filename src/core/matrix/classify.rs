@@ -231,30 +231,51 @@ pub fn failing_checks(body: &str) -> Vec<String> {
         .collect()
 }
 
+/// The likely cause of a transport failure between an API server and a kubelet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DialFailure {
+    /// The tunnel has no session for the node. A dead kubelet gives the same error.
+    NoTunnel,
+    /// The certificate is that of other addresses.
+    OtherKubelet,
+    /// A cause that only the user needs, as a description.
+    Other(&'static str),
+}
+
+impl DialFailure {
+    /// Recognizes the errors of API servers and their tunnels, in any text that quotes one.
+    pub(super) fn of(text: &str) -> Self {
+        let has = |part: &str| text.contains(part);
+        Self::Other(if has("code 503: 503 Service Unavailable") {
+            "an HTTP proxy or load balancer is in the path"
+        } else if has("code 502") || has("failed to find Session") {
+            return Self::NoTunnel;
+        } else if has("x509: certificate is valid for") {
+            return Self::OtherKubelet;
+        } else if has("x509: ") {
+            "the API server does not trust the kubelet's certificate"
+        } else if has("dialing proxy") || (has("127.0.0.1:") && has("connection refused") && !has(":10250")) {
+            "the API server's own tunnel endpoint does not respond"
+        } else if has("i/o timeout") || has("connection timed out") {
+            "the node does not respond"
+        } else if has("connection refused") {
+            "the kubelet is not listening"
+        } else if has("no route to host") || has("network is unreachable") {
+            "no route from this API server to the node"
+        } else if has("client connection lost") {
+            "the connection to the kubelet was lost"
+        } else {
+            "the API server could not reach the kubelet"
+        })
+    }
+}
+
 /// Describes a transport failure: its likely cause, followed by the original text.
 fn explain_failure(response: &Response) -> String {
-    let text = response.text();
-    let has = |part: &str| text.contains(part);
-    let meaning = if has("code 503: 503 Service Unavailable") {
-        "an HTTP proxy or load balancer is in the path"
-    } else if has("code 502") || has("failed to find Session") {
-        "no tunnel from this API server to the node, or its kubelet is down"
-    } else if has("x509: certificate is valid for") {
-        "another kubelet responded, or the node's address changed"
-    } else if has("x509: ") {
-        "the API server does not trust the kubelet's certificate"
-    } else if has("dialing proxy") || (has("127.0.0.1:") && has("connection refused") && !has(":10250")) {
-        "the API server's own tunnel endpoint does not respond"
-    } else if has("i/o timeout") || has("connection timed out") {
-        "the node does not respond"
-    } else if has("connection refused") {
-        "the kubelet is not listening"
-    } else if has("no route to host") || has("network is unreachable") {
-        "no route from this API server to the node"
-    } else if has("client connection lost") {
-        "the connection to the kubelet was lost"
-    } else {
-        "the API server could not reach the kubelet"
+    let meaning = match DialFailure::of(&response.text()) {
+        DialFailure::NoTunnel => "no tunnel from this API server to the node, or its kubelet is down",
+        DialFailure::OtherKubelet => "another kubelet responded, or the node's address changed",
+        DialFailure::Other(meaning) => meaning,
     };
     format!("{meaning} ({})", response.summary())
 }

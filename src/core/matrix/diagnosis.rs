@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::classify::DialFailure;
 use super::history::PathHistory;
-use super::pattern::{self, DialResult, Group, Pattern};
+use super::pattern::{self, Group, Pattern};
 use super::{Cell, CellVerdict};
 use crate::api::Reason;
 
@@ -39,28 +40,6 @@ crate::api::names! {
         Several = "several",
         /// No path is known to be broken, but some could not be evaluated.
         Unknown = "unknown",
-    }
-}
-
-/// A borrowed view of one cell.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ObservedCell<'a> {
-    /// The API server.
-    pub server: &'a str,
-    /// The node.
-    pub node: &'a str,
-    /// Whether the API server runs on this node.
-    pub diagonal: bool,
-    /// The verdict.
-    pub verdict: CellVerdict,
-    /// A description of the result.
-    pub detail: &'a str,
-}
-
-impl<'a> From<&'a Cell> for ObservedCell<'a> {
-    fn from(cell: &'a Cell) -> Self {
-        let Cell { server, node, diagonal, verdict, detail, milliseconds: _ } = cell;
-        Self { server, node, diagonal: *diagonal, verdict: *verdict, detail }
     }
 }
 
@@ -132,8 +111,8 @@ const SHOWN: usize = 5;
 const NOT_BY_MAINT: &str = "maint does not fix this automatically";
 
 /// Diagnoses a sweep.
-pub fn diagnose<'a>(cells: &[ObservedCell<'a>], context: &Context<'a>) -> Diagnosis {
-    let analyzer = Analyzer::new(cells, context);
+pub fn diagnose<'a>(cells: impl IntoIterator<Item = &'a Cell>, context: &'a Context<'a>) -> Diagnosis {
+    let analyzer = Analyzer::new(cells.into_iter().collect(), context);
     let mut problems = analyzer.servers_down();
     problems.extend(analyzer.broken());
     problems.extend(analyzer.unhealthy());
@@ -149,29 +128,36 @@ pub fn diagnose<'a>(cells: &[ObservedCell<'a>], context: &Context<'a>) -> Diagno
     Diagnosis { shape, problems }
 }
 
-struct Analyzer<'a, 'c> {
-    cells: &'c [ObservedCell<'a>],
-    context: &'c Context<'a>,
+struct Analyzer<'a> {
+    cells: Vec<&'a Cell>,
+    context: &'a Context<'a>,
     // Precomputed, because a large matrix may have thousands of groups.
-    columns: BTreeMap<&'a str, Vec<&'c ObservedCell<'a>>>,
+    columns: BTreeMap<&'a str, Vec<&'a Cell>>,
     passed: usize,
     unknown: usize,
 }
 
-impl<'a, 'c> Analyzer<'a, 'c> {
-    fn new(cells: &'c [ObservedCell<'a>], context: &'c Context<'a>) -> Self {
-        let mut columns: BTreeMap<&str, Vec<&ObservedCell<'a>>> = BTreeMap::new();
-        for cell in cells {
-            columns.entry(cell.node).or_default().push(cell);
+impl<'a> Analyzer<'a> {
+    fn new(cells: Vec<&'a Cell>, context: &'a Context<'a>) -> Self {
+        let mut columns: BTreeMap<&str, Vec<&Cell>> = BTreeMap::new();
+        for cell in &cells {
+            columns.entry(&cell.node).or_default().push(cell);
         }
         let count = |verdict| cells.iter().filter(|cell| cell.verdict == verdict).count();
-        Self { cells, context, columns, passed: count(CellVerdict::Green), unknown: count(CellVerdict::Unknown) }
+        let (passed, unknown) = (count(CellVerdict::Green), count(CellVerdict::Unknown));
+        Self { cells, context, columns, passed, unknown }
     }
 
-    fn problem(&self, shape: Shape, reason: Reason, text: (String, String), paths: &[(&str, &str)]) -> Problem {
+    fn problem(
+        &self,
+        shape: Shape,
+        reason: Reason,
+        what: String,
+        mut advice: String,
+        paths: &[(&str, &str)],
+    ) -> Problem {
         let histories = paths.iter().map(|(server, node)| self.context.histories.get(&(*server, *node)).copied());
         let flapping = histories.flatten().find(PathHistory::is_flapping);
-        let (what, mut advice) = text;
         if let (Some(history), false) = (flapping, shape == Shape::Flapping) {
             advice = format!("it is flapping (failed in {} of {} sweeps); {advice}", history.failed, history.evaluated);
         }
@@ -181,35 +167,31 @@ impl<'a, 'c> Analyzer<'a, 'c> {
     }
 
     fn servers_down(&self) -> Vec<Problem> {
-        let mut down: BTreeMap<&str, Vec<&ObservedCell<'_>>> = BTreeMap::new();
+        let mut down: BTreeMap<&str, Vec<&Cell>> = BTreeMap::new();
         for cell in self.cells.iter().filter(|cell| cell.verdict == CellVerdict::ServerDown) {
-            down.entry(cell.server).or_default().push(cell);
+            down.entry(&cell.server).or_default().push(cell);
         }
-        let of = |(server, row): (&str, Vec<&ObservedCell<'_>>)| {
+        let of = |(server, row): (&str, Vec<&Cell>)| {
             let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
             let advice = format!("restore the API server; {NOT_BY_MAINT}");
-            let paths: Vec<(&str, &str)> = row.iter().map(|cell| (cell.server, cell.node)).collect();
-            self.problem(Shape::ServerDown, Reason::APIServerUnreachable, (what, advice), &paths)
+            let paths: Vec<(&str, &str)> = row.iter().map(|cell| cell.path()).collect();
+            self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
         };
         down.into_iter().map(of).collect()
     }
 
     fn broken(&self) -> Vec<Problem> {
-        let results: Vec<DialResult<'a>> = self.cells.iter().filter_map(dial_result).collect();
         let of = |group: &Group<'_>| {
-            let text = (
-                self.describe(group),
-                format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group)),
-            );
+            let advice = format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group));
             let shape = match group.pattern {
                 Pattern::Pair => Shape::Pair,
                 Pattern::Column => Shape::Column,
                 Pattern::Row => Shape::Row,
                 Pattern::Everything => Shape::Everything,
             };
-            self.problem(shape, Reason::KubeletUnreachable, text, &group.cells)
+            self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.cells)
         };
-        pattern::groups(&results).iter().map(of).collect()
+        pattern::groups(self.cells.iter().copied()).iter().map(of).collect()
     }
 
     /// Describes what is broken.
@@ -239,13 +221,11 @@ impl<'a, 'c> Analyzer<'a, 'c> {
     /// Whether every failure is a tunnel without a session for the node. A dead kubelet gives the same error, so
     /// another API server must reach that kubelet.
     fn is_missing_session(&self, group: &Group<'_>) -> bool {
-        let tunnel = |cell: &ObservedCell<'_>| {
-            cell.detail.contains("code 502") || cell.detail.contains("failed to find Session")
-        };
         let column = || group.node.and_then(|node| self.columns.get(node)).into_iter().flatten().copied();
-        let mut members = column().filter(|cell| group.cells.contains(&(cell.server, cell.node))).peekable();
-        let reached = |cell: &ObservedCell<'_>| matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unhealthy);
-        members.peek().is_some() && members.all(tunnel) && column().any(reached)
+        let mut members = column().filter(|cell| group.cells.contains(&cell.path())).peekable();
+        members.peek().is_some()
+            && members.all(|cell| cell.fails_with(DialFailure::NoTunnel))
+            && column().any(Cell::is_reached)
     }
 
     /// A note on the paths outside a group, if none of them is broken.
@@ -298,7 +278,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
     fn unhealthy(&self) -> Vec<Problem> {
         let mut unhealthy: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
         for cell in self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Unhealthy) {
-            unhealthy.entry(cell.node).or_default().push((cell.server, cell.node));
+            unhealthy.entry(&cell.node).or_default().push(cell.path());
         }
         let of = |(node, paths): (&str, Vec<(&str, &str)>)| {
             let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
@@ -307,19 +287,15 @@ impl<'a, 'c> Analyzer<'a, 'c> {
                 crate::text::list(&through, SHOWN)
             );
             let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
-            self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, (what, advice), &paths)
+            self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, &paths)
         };
         unhealthy.into_iter().map(of).collect()
     }
 
     /// Reports paths that are reachable now but failed in an earlier sweep.
     fn flapping_or_healed(&self) -> Vec<Problem> {
-        let reachable: BTreeSet<(&str, &str)> = self
-            .cells
-            .iter()
-            .filter(|cell| cell.verdict == CellVerdict::Green)
-            .map(|cell| (cell.server, cell.node))
-            .collect();
+        let reachable: BTreeSet<(&str, &str)> =
+            self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).map(|cell| cell.path()).collect();
         let of = |predicate: fn(&PathHistory) -> bool| -> Vec<(&str, &str)> {
             let histories =
                 self.context.histories.iter().filter(|(path, history)| reachable.contains(*path) && predicate(history));
@@ -340,21 +316,21 @@ impl<'a, 'c> Analyzer<'a, 'c> {
                 "one passing sweep does not verify a flapping tunnel, which can persist for months; find the \
                  affected node with `maint matrix --watch` and reconnect its agent; {NOT_BY_MAINT}"
             );
-            found.push(self.problem(Shape::Flapping, Reason::KubeletUnreachable, (what, advice), &flapping));
+            found.push(self.problem(Shape::Flapping, Reason::KubeletUnreachable, what, advice, &flapping));
         }
         let healed = of(PathHistory::has_recovered);
         if !healed.is_empty() {
             let what = format!("paths that recovered between sweeps (API server to node): {}", format_paths(&healed));
             let advice =
                 "tunnels flap for a few minutes after a boot, so sweep again to verify that they are stable".to_owned();
-            found.push(self.problem(Shape::Healed, Reason::KubeletUnreachable, (what, advice), &healed));
+            found.push(self.problem(Shape::Healed, Reason::KubeletUnreachable, what, advice, &healed));
         }
         found
     }
 
     fn unknown(&self) -> Option<Problem> {
-        let unknown: Vec<&ObservedCell<'_>> =
-            self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Unknown).collect();
+        let unknown: Vec<&Cell> =
+            self.cells.iter().copied().filter(|cell| cell.verdict == CellVerdict::Unknown).collect();
         if unknown.is_empty() {
             return None;
         }
@@ -365,20 +341,9 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         let shown = crate::text::list(names.iter(), SHOWN);
         let what = format!("{} of {} paths could not be evaluated: {shown}", unknown.len(), self.cells.len());
         let advice = "an unverified path does not count as reachable".to_owned();
-        let paths: Vec<(&str, &str)> = unknown.iter().map(|cell| (cell.server, cell.node)).collect();
-        Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, (what, advice), &paths))
+        let paths: Vec<(&str, &str)> = unknown.iter().map(|cell| cell.path()).collect();
+        Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, what, advice, &paths))
     }
-}
-
-/// Whether the cell's fresh dial succeeded. Returns `None` if the API server is down or the result is inconclusive. An
-/// unhealthy kubelet responded, so its path is reachable.
-fn dial_result<'a>(cell: &ObservedCell<'a>) -> Option<DialResult<'a>> {
-    let broken = match cell.verdict {
-        CellVerdict::Green | CellVerdict::Unhealthy => false,
-        CellVerdict::Broken => true,
-        CellVerdict::ServerDown | CellVerdict::Unknown => return None,
-    };
-    Some(DialResult { server: cell.server, node: cell.node, diagonal: cell.diagonal, broken })
 }
 
 fn reconnect_advice(node: &str) -> String {

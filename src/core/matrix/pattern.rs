@@ -9,6 +9,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Cell;
+
 crate::api::names! {
     /// The shape of a group of broken cells, from smallest to largest.
     Pattern, "pattern", {
@@ -21,19 +23,6 @@ crate::api::names! {
         /// Every API server and every node but its own.
         Everything = "everything",
     }
-}
-
-/// A cell whose fresh dial has a conclusive result.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DialResult<'a> {
-    /// The API server.
-    pub server: &'a str,
-    /// The node.
-    pub node: &'a str,
-    /// Whether the API server runs on this node.
-    pub diagonal: bool,
-    /// Whether the fresh dial failed.
-    pub broken: bool,
 }
 
 /// Broken cells that belong together.
@@ -53,27 +42,29 @@ pub struct Group<'a> {
 }
 
 /// Groups the broken cells, largest shape first. Every broken cell is in at least one group.
-pub fn groups<'a>(cells: &[DialResult<'a>]) -> Vec<Group<'a>> {
-    let broken: Vec<&DialResult<'a>> = cells.iter().filter(|cell| cell.broken).collect();
+pub fn groups<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Vec<Group<'a>> {
+    // Only a conclusive dial says anything about its row or column.
+    let cells: &[&Cell] = &cells.into_iter().filter(|cell| cell.is_broken() || cell.is_reached()).collect::<Vec<_>>();
+    let broken: Vec<&Cell> = cells.iter().copied().filter(|cell| cell.is_broken()).collect();
     if broken.is_empty() {
         return Vec::new();
     }
     if is_everything(cells) {
-        let cells = broken.iter().map(|cell| (cell.server, cell.node)).collect();
+        let cells = broken.iter().map(|cell| cell.path()).collect();
         let pattern = Pattern::Everything;
         return vec![Group { pattern, server: None, node: None, diagonal_broken: None, cells }];
     }
-    let mut found = broken_lines(cells, Pattern::Row, |cell| cell.server);
-    found.extend(broken_lines(cells, Pattern::Column, |cell| cell.node));
+    let mut found = broken_lines(cells, Pattern::Row, |cell| cell.server.as_str());
+    found.extend(broken_lines(cells, Pattern::Column, |cell| cell.node.as_str()));
     let covered: BTreeSet<(&str, &str)> = found.iter().flat_map(|group| group.cells.iter().copied()).collect();
-    let alone = broken.iter().filter(|cell| !covered.contains(&(cell.server, cell.node)));
+    let alone = broken.iter().filter(|cell| !covered.contains(&cell.path()));
     let paths: Vec<Group<'a>> = alone
         .map(|cell| Group {
             pattern: Pattern::Pair,
-            server: Some(cell.server),
-            node: Some(cell.node),
+            server: Some(&cell.server),
+            node: Some(&cell.node),
             diagonal_broken: cell.diagonal.then_some(true),
-            cells: vec![(cell.server, cell.node)],
+            cells: vec![cell.path()],
         })
         .collect();
     found.extend(paths);
@@ -82,31 +73,31 @@ pub fn groups<'a>(cells: &[DialResult<'a>]) -> Vec<Group<'a>> {
 
 /// Whether all off-diagonal cells are broken, across at least two API servers and two nodes. Anything smaller is a row,
 /// a column or a single path.
-fn is_everything(cells: &[DialResult<'_>]) -> bool {
+fn is_everything(cells: &[&Cell]) -> bool {
     let off_diagonal = || cells.iter().filter(|cell| !cell.diagonal);
-    let servers: BTreeSet<&str> = off_diagonal().map(|cell| cell.server).collect();
-    let nodes: BTreeSet<&str> = off_diagonal().map(|cell| cell.node).collect();
-    servers.len() >= 2 && nodes.len() >= 2 && off_diagonal().all(|cell| cell.broken)
+    let servers: BTreeSet<&str> = off_diagonal().map(|cell| cell.server.as_str()).collect();
+    let nodes: BTreeSet<&str> = off_diagonal().map(|cell| cell.node.as_str()).collect();
+    servers.len() >= 2 && nodes.len() >= 2 && off_diagonal().all(|cell| cell.is_broken())
 }
 
 /// Finds fully broken rows or columns. A line needs at least two cells, and a column's broken diagonal counts as one.
-fn broken_lines<'a>(cells: &[DialResult<'a>], pattern: Pattern, key: fn(&DialResult<'a>) -> &'a str) -> Vec<Group<'a>> {
-    let mut by_key: BTreeMap<&'a str, Vec<&DialResult<'a>>> = BTreeMap::new();
+fn broken_lines<'a>(cells: &[&'a Cell], pattern: Pattern, key: fn(&Cell) -> &str) -> Vec<Group<'a>> {
+    let mut by_key: BTreeMap<&'a str, Vec<&'a Cell>> = BTreeMap::new();
     for cell in cells {
         by_key.entry(key(cell)).or_default().push(cell);
     }
     let mut found = Vec::new();
     for (name, line) in by_key {
         let off_diagonal = || line.iter().filter(|cell| !cell.diagonal);
-        let diagonal_broken = line.iter().find(|cell| cell.diagonal).map(|cell| cell.broken);
+        let diagonal_broken = line.iter().find(|cell| cell.diagonal).map(|cell| cell.is_broken());
         let enough = match pattern {
             Pattern::Column => off_diagonal().count() + usize::from(diagonal_broken == Some(true)) >= 2,
             _ => off_diagonal().count() >= 2,
         };
-        if !enough || off_diagonal().next().is_none() || !off_diagonal().all(|cell| cell.broken) {
+        if !enough || off_diagonal().next().is_none() || !off_diagonal().all(|cell| cell.is_broken()) {
             continue;
         }
-        let cells = line.iter().filter(|cell| cell.broken).map(|cell| (cell.server, cell.node)).collect();
+        let cells = line.iter().filter(|cell| cell.is_broken()).map(|cell| cell.path()).collect();
         let (server, node) = if pattern == Pattern::Row { (Some(name), None) } else { (None, Some(name)) };
         found.push(Group { pattern, server, node, diagonal_broken, cells });
     }
@@ -116,19 +107,13 @@ fn broken_lines<'a>(cells: &[DialResult<'a>], pattern: Pattern, key: fn(&DialRes
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::matrix::CellVerdict;
+    use crate::matrix::testing::matrix;
 
     /// Each row uses `.` (reachable), `x` (broken) and a space (inconclusive). The diagonal is where the server and
     /// node names are equal.
     fn groups_of(rows: &[&str]) -> Vec<String> {
-        const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
-        const NODES: [&str; 5] = ["s1", "s2", "s3", "a4", "a5"];
-        let mut cells = Vec::new();
-        for (server, row) in SERVERS.into_iter().zip(rows) {
-            for (node, sign) in NODES.into_iter().zip(row.chars()).filter(|(_, sign)| *sign != ' ') {
-                cells.push(DialResult { server, node, diagonal: server == node, broken: sign == 'x' });
-            }
-        }
-        groups(&cells)
+        groups(&matrix(rows).cells)
             .into_iter()
             .map(|group| {
                 let name = format!("{}{}", group.server.unwrap_or_default(), group.node.unwrap_or_default());
@@ -166,18 +151,12 @@ mod tests {
     #[test]
     fn every_broken_cell_is_in_a_group_and_no_other() {
         // All 512 ways to break a matrix of three servers.
-        const NAMES: [&str; 3] = ["s1", "s2", "s3"];
         for bits in 0_u32..512 {
-            let cells: Vec<DialResult<'_>> = (0..9)
-                .map(|index| DialResult {
-                    server: NAMES[index / 3],
-                    node: NAMES[index % 3],
-                    diagonal: index / 3 == index % 3,
-                    broken: bits >> index & 1 == 1,
-                })
-                .collect();
-            let broken: BTreeSet<(&str, &str)> =
-                cells.iter().filter(|cell| cell.broken).map(|cell| (cell.server, cell.node)).collect();
+            let mut cells = matrix(&["..."; 3]).cells;
+            for (_, cell) in cells.iter_mut().enumerate().filter(|(index, _)| bits >> index & 1 == 1) {
+                cell.verdict = CellVerdict::Broken;
+            }
+            let broken: BTreeSet<(&str, &str)> = cells.iter().filter(|cell| cell.is_broken()).map(Cell::path).collect();
             let grouped: BTreeSet<(&str, &str)> = groups(&cells).into_iter().flat_map(|group| group.cells).collect();
             assert_eq!(grouped, broken, "{bits:09b}");
         }

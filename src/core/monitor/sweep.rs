@@ -15,7 +15,7 @@ use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status, Verdi
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::{NO_NODE, nodes};
-use crate::matrix::diagnosis::{Context, ObservedCell, Problem, diagnose};
+use crate::matrix::diagnosis::{Context, Problem, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
 use crate::notification::Notification;
 use crate::post_check::{SHOWN, evaluate_at_settle};
@@ -161,10 +161,9 @@ fn evaluated_cells<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a Cell> {
 }
 
 fn broken_update(input: &Input<'_>, cells: &[&Cell], left: Vec<String>, new_paths: &[String]) -> Update {
-    let observed: Vec<ObservedCell<'_>> = cells.iter().map(|cell| ObservedCell::from(*cell)).collect();
     let context =
         Context { ready: cells.iter().map(|cell| (cell.node.as_str(), true)).collect(), ..Context::default() };
-    let problems = diagnose(&observed, &context).problems;
+    let problems = diagnose(cells.iter().copied(), &context).problems;
     let problems = problems.iter().filter(|problem| problem.is_broken()).take(MAX_LISTED);
     let findings: Vec<FindingRecord> = problems.map(|problem| finding_record(problem, cells)).collect();
     let mut update = reports::open_or_new(input, ReportKind::Sweep);

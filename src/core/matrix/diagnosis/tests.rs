@@ -7,10 +7,9 @@ use super::*;
 
 fn diagnose_sweeps(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnosis {
     let last = sweeps.last().expect("a sweep");
-    let cells: Vec<ObservedCell<'_>> = last.cells.iter().map(ObservedCell::from).collect();
     let histories = if sweeps.len() > 1 { path_histories(sweeps) } else { BTreeMap::new() };
     let partial = last.cells.len() < last.servers.len() * last.nodes.len();
-    diagnose(&cells, &Context { ready: ready.iter().copied().collect(), histories, partial })
+    diagnose(&last.cells, &Context { ready: ready.iter().copied().collect(), histories, partial })
 }
 
 #[test]
