@@ -43,10 +43,10 @@ impl Notification {
         let Some(content) = entry.content.clone() else {
             return Some(restored.clauses(&entry.text).needs_action(true));
         };
-        restored.content = Content { resolves: Vec::new(), ..content };
+        restored.content = Content { resolves: Vec::new(), reminder: false, ..content };
         if is_reminder(entry) {
             let Content { headline, lines, .. } = &mut restored.content;
-            headline.truncate(headline.len() - REMINDER.len());
+            headline.truncate(headline.strip_suffix(REMINDER).unwrap_or(headline).len());
             lines.drain(..lines.len().min(1));
         }
         Some(restored)
@@ -97,6 +97,7 @@ impl Notification {
 
     /// Marks the notification as a reminder of a problem that started at `since`.
     pub(crate) fn reminder(mut self, since: Timestamp, now: Timestamp) -> Self {
+        self.content.reminder = true;
         self.content.headline.push_str(REMINDER);
         self.content.lines.insert(0, format!("unresolved after {}", duration(now.duration_since(since).as_secs())));
         self
@@ -158,8 +159,9 @@ pub(crate) fn open(outbox: &[OutboxEntry]) -> impl DoubleEndedIterator<Item = &O
     outbox.iter().filter(can_end).filter(move |entry| !is_resolved(outbox, entry))
 }
 
+/// Only the headline marks a reminder that an older version or an older CRD has stored.
 pub(crate) fn is_reminder(entry: &OutboxEntry) -> bool {
-    entry.content.as_ref().is_some_and(|content| content.headline.ends_with(REMINDER))
+    entry.content.as_ref().is_some_and(|content| content.reminder || content.headline.ends_with(REMINDER))
 }
 
 /// The seconds until the first reminder of a notification, or 0 for none. Only a critical one is repeated on the same

@@ -15,5 +15,5 @@ mod waiting;
 mod window;
 
 pub use findings::FindingReport;
-pub use follow::{Follow, waits_for_done};
+pub use follow::{Follow, FollowLine, waits_for_done};
 pub use window::{WindowInput, WindowVerdict, is_ready_to_report, schedule, window_report, window_report_name};

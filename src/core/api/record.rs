@@ -328,6 +328,20 @@ pub struct MaintenanceStatus {
     pub outbox: Vec<OutboxEntry>,
 }
 
+impl MaintenanceStatus {
+    const WAITS: &str = "waits: ";
+
+    /// Says in the message what the run waits for.
+    pub fn set_wait(&mut self, why: &str) {
+        self.message = format!("{}{why}", Self::WAITS);
+    }
+
+    /// The message without the label of [`Self::set_wait`], for use in another sentence.
+    pub fn unlabeled_message(&self) -> &str {
+        self.message.strip_prefix(Self::WAITS).unwrap_or(&self.message)
+    }
+}
+
 /// The timeouts of a run, in seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

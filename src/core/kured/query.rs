@@ -210,14 +210,12 @@ fn check_canceled(record: &Maintenance) -> Result<(), QueryDecision> {
 fn deny_for_phase(node: &str, record: &Maintenance, status: &MaintenanceStatus) -> QueryDecision {
     let name = record.metadata.name.as_deref().unwrap_or_default();
     let phase = record.phase();
-    let cause = blocking_finding(status).or_else(|| Some(status.message.clone()).filter(|message| !message.is_empty()));
+    let cause = blocking_finding(status)
+        .or_else(|| Some(status.unlabeled_message().to_owned()).filter(|message| !message.is_empty()));
     match phase {
-        Phase::Pending => {
-            let why = cause.map(|why| why.strip_prefix("waits: ").map(str::to_owned).unwrap_or(why));
-            QueryDecision::deny(
-                why.map_or_else(|| format!("{node} is queued"), |why| format!("{node} is waiting: {why}")),
-            )
-        }
+        Phase::Pending => QueryDecision::deny(
+            cause.map_or_else(|| format!("{node} is queued"), |why| format!("{node} is waiting: {why}")),
+        ),
         Phase::Cordoning => {
             QueryDecision::deny(format!("{node} is being cordoned and will be drained before it reboots"))
         }

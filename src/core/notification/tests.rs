@@ -70,3 +70,13 @@ fn a_released_entry_is_restored_from_its_text() {
     let content = Notification::of(&entry, "n1 is held").expect("known").content;
     assert_eq!((content.headline.as_str(), content.lines.len(), content.needs_action), ("n1 is held", 2, true));
 }
+
+#[test]
+fn a_reminder_is_restored_with_or_without_its_field() {
+    let mut entry = held().reminder(at(0), at(4)).into_entry(String::new(), at(4));
+    assert_eq!(Notification::of(&entry, ""), Some(held()));
+    entry.content.as_mut().expect("content").reminder = false;
+    assert_eq!(Notification::of(&entry, ""), Some(held()));
+    let long = Notification::new(MessageKind::Held, Severity::Critical, "x ".repeat(MAX_LINE_CHARS));
+    assert!(is_reminder(&long.reminder(at(0), at(4)).into_entry(String::new(), at(4))), "its headline is cut");
+}

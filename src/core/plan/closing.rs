@@ -167,7 +167,7 @@ pub(super) fn ensure_lock_released(run: &mut Run<'_>) -> bool {
             false
         }
         Err(why) => {
-            run.status.message = format!("waits: {why}");
+            run.status.set_wait(&why);
             run.requeue_in(FAST_POLL_SECONDS);
             false
         }

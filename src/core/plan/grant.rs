@@ -102,7 +102,7 @@ pub(super) fn process_id(pod: &Pod) -> String {
 pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
     let Some(place) = run.kured_place() else {
         // The gates have just checked this. Without a kured installation, no grant is possible.
-        run.status.message = "waits: cannot determine where kured runs".to_owned();
+        run.status.set_wait("cannot determine where kured runs");
         run.withdraw();
         return run.requeue_in(FAST_POLL_SECONDS);
     };

@@ -17,8 +17,6 @@ use crate::gates;
 use crate::scheduling::queue::{Queue, Wait};
 use crate::windows::WindowState;
 
-/// Prefix of the status message of a blocked request.
-const WAITS: &str = "waits: ";
 /// Seconds between evaluations of an unattended request while no window is open.
 const CLOSED_WINDOW_POLL_SECONDS: i64 = 600;
 /// Seconds between evaluations of a blocked unattended request while a window is open. Each evaluation runs all gates,
@@ -89,15 +87,15 @@ pub(super) fn step(run: &mut Run<'_>) {
     if let Some(worst) = Run::worst(&findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
         // A message that contains an age would change on every poll and cause a write each time.
-        if changed || !run.status.message.starts_with(WAITS) {
-            run.status.message = format!("{WAITS}{}", first_clause(&why));
+        if changed || run.status.blocked_since.is_none() {
+            run.status.set_wait(first_clause(&why));
         }
         wait_while_blocked(run, &why);
         return wake_after_soak(run, &findings);
     }
     let obstacle = kured_commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run));
     if let Some(why) = obstacle.or_else(|| unknown_members(run)) {
-        run.status.message = format!("{WAITS}{why}");
+        run.status.set_wait(&why);
         return wait_while_blocked(run, &why);
     }
     if waits_in_queue(run) {
@@ -129,10 +127,10 @@ fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
 fn wait_for_storage(run: &mut Run<'_>, end: Timestamp) {
     let time = crate::text::duration(run.settings().settle_for_seconds);
     let why = format!("Longhorn has recovered and must stay healthy for {time}, until {end}");
-    let message = format!("{WAITS}{why}");
-    if run.status.message != message {
-        run.note(message.as_str());
-        run.status.message = message;
+    let before = std::mem::take(&mut run.status.message);
+    run.status.set_wait(&why);
+    if run.status.message != before {
+        run.note(run.status.message.clone());
     }
     wait_or_time_out(run, &why);
     run.requeue_in(POLL_SECONDS);
@@ -163,7 +161,7 @@ fn waits_in_queue(run: &mut Run<'_>) -> bool {
     let blocked_since = run.status.blocked_since.take();
     let Some(Wait { why, is_long }) = queue_wait(run) else { return false };
     run.status.blocked_since = is_long.then(|| blocked_since.unwrap_or(now));
-    run.status.message = format!("{WAITS}{why}");
+    run.status.set_wait(&why);
     if let WindowState::Open(open) = windows_now(run) {
         waited::record(run, &open, &why);
     }
@@ -194,18 +192,18 @@ pub(super) fn queue_wait(run: &Run<'_>) -> Option<Wait> {
 fn hand_over(run: &mut Run<'_>) {
     let busy = placement::others_in_flight(run);
     let what = if busy { "after the run in flight ends" } else { "now" };
-    run.status.message =
-        format!("{WAITS}the leader's pod runs on {}; handing over to another replica {what}", run.node_name());
+    run.status
+        .set_wait(&format!("the leader's pod runs on {}; handing over to another replica {what}", run.node_name()));
     wait_or_time_out(run, "the leader's pod runs on the node, and no other replica has taken over");
     run.hand_over = !busy && phase_is_pending(run);
 }
 
 /// Every other replica declines the Lease until the run on its own node ends.
 fn wait_for_other_replica(run: &mut Run<'_>) {
-    run.status.message = format!(
-        "{WAITS}the leader's pod runs on {}; another replica can take over after the run on its own node ends",
+    run.status.set_wait(&format!(
+        "the leader's pod runs on {}; another replica can take over after the run on its own node ends",
         run.node_name()
-    );
+    ));
     wait_or_time_out(run, "the leader's pod runs on the node, and every other replica had a run on its own node");
 }
 

@@ -10,6 +10,17 @@ use crate::api::{Action, Phase, Time};
 use crate::config::RunSettings;
 use crate::text::{duration, sanitize};
 
+/// A line about a run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FollowLine {
+    /// When it happened. An instruction has no time.
+    pub at: Option<Timestamp>,
+    /// The phase that the line starts with, if this version knows it.
+    pub phase: Option<Phase>,
+    /// The text.
+    pub text: String,
+}
+
 /// Tracks what was already printed.
 #[derive(Debug, Clone)]
 pub struct Follow {
@@ -51,27 +62,33 @@ impl Follow {
     /// The lines since the last call, such as `+1m23s Draining: cordoned; evicting pods`.
     pub fn new_lines(&mut self, record: &Maintenance, now: Timestamp) -> Vec<String> {
         let entries = self.new_entries(record, now).into_iter();
-        entries.map(|(at, text)| at.map_or_else(|| text.clone(), |at| format!("{} {text}", self.elapsed(at)))).collect()
+        entries
+            .map(|FollowLine { at, text, .. }| {
+                at.map_or_else(|| text.clone(), |at| format!("{} {text}", self.elapsed(at)))
+            })
+            .collect()
     }
 
     /// The same lines as [`Self::new_lines`], with each time, if any, separate from the text.
-    pub fn new_entries(&mut self, record: &Maintenance, now: Timestamp) -> Vec<(Option<Timestamp>, String)> {
+    pub fn new_entries(&mut self, record: &Maintenance, now: Timestamp) -> Vec<FollowLine> {
         let Some(status) = &record.status else { return Vec::new() };
-        let mut lines: Vec<(Option<Timestamp>, String)> = self
+        let mut lines: Vec<FollowLine> = self
             .after_last(&status.timeline)
             .iter()
             .map(|entry| {
-                let at = entry.at.instant().unwrap_or(now);
-                (Some(at), format!("{}: {}", sanitize(entry.phase.as_str()), sanitize(&entry.message)))
+                let text = format!("{}: {}", sanitize(entry.phase.as_str()), sanitize(&entry.message));
+                FollowLine { at: Some(entry.at.instant().unwrap_or(now)), phase: entry.phase.get().ok(), text }
             })
             .collect();
         if let Some(last) = status.timeline.last() {
             self.last = Some(last.clone());
         }
+        let phase = record.phase();
+        let current = |text: String| FollowLine { at: Some(now), phase: Some(phase), text: format!("{phase}: {text}") };
         let of_kured = kured::waits_for(record);
         let key = of_kured.as_ref().map(|wait| wait.key);
         if let Some(wait) = of_kured.filter(|_| key != self.kured) {
-            lines.push((Some(now), format!("{}: {}", record.phase(), wait.describe(now))));
+            lines.push(current(wait.describe(now)));
         }
         self.kured = key;
         if let Some(progress) = Progress::of(record)
@@ -79,18 +96,16 @@ impl Follow {
         {
             let blockers = progress.blockers();
             let blockers = if blockers.is_empty() { blockers } else { format!("; {blockers}") };
-            lines.push((Some(now), format!("Draining: {}{blockers}", progress.count())));
+            lines.push(current(format!("{}{blockers}", progress.count())));
             self.drain = progress.key();
         }
-        let (phase, waits) = (record.phase(), waiting::waits(record, self.settings.as_ref()));
-        lines.extend(self.waits.due(phase, waits, now).iter().map(|text| (Some(now), format!("{phase}: {text}"))));
+        let waits = waiting::waits(record, self.settings.as_ref());
+        lines.extend(self.waits.due(phase, waits, now).into_iter().map(current));
         if waits_for_done(record) && !self.go_printed {
             // Print the GO directly, so that it does not depend on notification delivery.
             let (node, name) = (&record.spec.node_name, record.metadata.name.as_deref().unwrap_or_default());
-            lines.push((
-                None,
-                sanitize(&format!("GO: perform the maintenance on {node} now, then run: maint done {name}")),
-            ));
+            let text = sanitize(&format!("GO: perform the maintenance on {node} now, then run: maint done {name}"));
+            lines.push(FollowLine { at: None, phase: None, text });
             self.go_printed = true;
         }
         lines

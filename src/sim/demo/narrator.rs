@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use maint_core::api::Phase;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OutboxEntry};
-use maint_core::report::Follow;
+use maint_core::report::{Follow, FollowLine};
 use serde_json::Value;
 
 use crate::trace::Step;
@@ -38,6 +38,8 @@ pub struct Line {
     pub source: LineSource,
     /// The node name, or the severity of a notification. Empty for narrator lines.
     pub label: String,
+    /// The phase that a line of a run is about.
+    pub phase: Option<Phase>,
     /// The text. Notifications can have several lines.
     pub text: String,
 }
@@ -150,14 +152,14 @@ impl Narrator {
             latest: record.clone(),
             printed: BTreeSet::new(),
         });
-        let mut new_lines: Vec<String> =
-            run.follow.new_entries(&record, at).into_iter().map(|(_, text)| text).collect();
+        let mut new_lines = run.follow.new_entries(&record, at);
         // A closed window affects all nodes, so report it only once.
-        new_lines.retain(|text| {
+        new_lines.retain(|FollowLine { text, .. }| {
             let closed = WINDOW_REASONS.iter().any(|reason| text.contains(reason));
             (!closed || !std::mem::replace(&mut self.closed, true)) && run.printed.insert(dedup_key(text))
         });
-        let mut lines: Vec<Line> = new_lines.iter().map(|text| line(at, LineSource::Maint, &node, text)).collect();
+        let of_run = |new: &FollowLine| Line { phase: new.phase, ..line(at, LineSource::Maint, &node, &new.text) };
+        let mut lines: Vec<Line> = new_lines.iter().map(of_run).collect();
         run.latest = record;
         let outbox = run.latest.status.as_ref().map(|status| status.outbox.clone()).unwrap_or_default();
         if !self.explained.contains(&phase)
@@ -224,7 +226,7 @@ impl Narrator {
 }
 
 fn line(at: Timestamp, source: LineSource, label: &str, text: &str) -> Line {
-    Line { at, source, label: label.to_owned(), text: text.to_owned() }
+    Line { at, source, label: label.to_owned(), phase: None, text: text.to_owned() }
 }
 
 /// The text before the first parenthesis, so that lines that differ only in details are printed once. Pending lines

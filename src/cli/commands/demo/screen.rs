@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 use std::io;
 use std::net::SocketAddr;
 
-use maint_core::api::Status;
+use maint_core::api::{Phase, Status};
+use maint_core::config::Severity;
 use maint_core::jiff::Timestamp;
 use maint_core::text::sanitize;
 use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome};
@@ -147,14 +148,16 @@ fn status(line: &Line) -> Option<Status> {
     match line.source {
         LineSource::Narrator => Some(Status::NotApplicable),
         LineSource::Kured => None,
-        LineSource::Notification => match line.label.as_str() {
-            "critical" => Some(Status::Block),
-            "warning" => Some(Status::Warn),
+        LineSource::Notification => match line.label.parse() {
+            Ok(Severity::Critical) => Some(Status::Block),
+            Ok(Severity::Warning) => Some(Status::Warn),
             _ => None,
         },
-        LineSource::Maint if line.text.starts_with("Succeeded") => Some(Status::Pass),
-        LineSource::Maint if line.text.starts_with("Held") || line.text.starts_with("Failed") => Some(Status::Block),
-        LineSource::Maint => None,
+        LineSource::Maint => match line.phase? {
+            Phase::Succeeded => Some(Status::Pass),
+            Phase::Held | Phase::Failed => Some(Status::Block),
+            _ => None,
+        },
     }
 }
 
@@ -166,7 +169,7 @@ mod tests {
     fn indents_continuation_lines() {
         let at = "2026-11-30T02:06:01Z".parse().expect("a time");
         let text = format!("{} end\n- second \u{1b}[2J", "word ".repeat(18).trim_end());
-        let line = Line { at, source: LineSource::Notification, label: "critical".into(), text };
+        let line = Line { at, source: LineSource::Notification, label: "critical".into(), phase: None, text };
         let words = ["word"; 18].join(" ");
         let expected = format!("02:06:01  message   {words} end\n{0}- second \\u{{1b}}[2J\n", " ".repeat(MARGIN));
         assert_eq!(format_line(&line, Style::PLAIN), expected);

@@ -57,6 +57,9 @@ pub struct Content {
     /// Whether the user has to act.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_action: bool,
+    /// Whether it repeats an earlier notification.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reminder: bool,
     /// The cause or the details, one statement per line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,
