@@ -9,6 +9,7 @@ mod canary;
 mod cause;
 mod check;
 mod dns;
+mod drain;
 mod hook;
 mod incident;
 mod outbox;
@@ -28,6 +29,7 @@ pub use cause::RequestCause;
 pub(crate) use cause::describe_request;
 pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use dns::{DnsEvent, DnsRecord};
+pub use drain::{DrainRecord, PodWait, RemainingPod};
 pub use hook::{HeldFrom, HookRecord, HookStage, HookState, HookStepRecord};
 pub use incident::{Incident, IncidentKind};
 pub use outbox::{Content, OutboxEntry, PendingDelivery};
@@ -552,27 +554,6 @@ pub struct EvidenceRecord {
     pub value: String,
     /// The expected value.
     pub wanted: String,
-}
-
-/// Progress of the drain. Lists are sorted worst first and can be truncated.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
-pub struct DrainRecord {
-    /// The number of pods to evict when the drain started.
-    pub planned: i64,
-    /// The number of evictions that the API server accepted.
-    pub evicted: i64,
-    /// The number of pods still on the node.
-    pub left: i64,
-    /// The remaining pods and what each is waiting for.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub waiting: Vec<String>,
-    /// Pods that a controller creates on the node after this time are not evicted. RFC 3339 UTC.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cutoff: Option<Time>,
-    /// Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub impossible_since: Option<Time>,
 }
 
 /// A summary of API server to kubelet reachability.

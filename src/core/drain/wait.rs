@@ -162,9 +162,6 @@ impl WaitReason {
     }
 
     /// Returns the part of the message that stays the same while the pod waits for the same thing.
-    ///
-    /// The text is stored in the status. The planner and the progress report match parts of it, so change them
-    /// together.
     pub fn summary(&self) -> String {
         match self {
             Self::Terminating { due, .. } => format!("is terminating, due {due}"),

@@ -7,11 +7,11 @@ use jiff::Timestamp;
 
 use super::Effect;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
-use crate::api::record::DrainRecord;
+use crate::api::record::{DrainRecord, PodWait, RemainingPod};
 use crate::api::{Outcome, Phase, Policy, Time, after};
 use crate::drain::{
-    DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, WaitReason, WaitingPod,
-    Warning, WarningKind, cutoff, next_step,
+    DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, Refusal, WaitReason,
+    WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::Maintenance as Record;
 
@@ -56,13 +56,14 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
 /// step.
 fn preceding_drain(run: &Run<'_>) -> Option<String> {
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
-    earliest_drain((started, run.uid()), run.input.facts.maintenances.good(), run.input.now)
+    earliest_drain(started, run.uid(), run.input.facts.maintenances.good(), run.input.now)
 }
 
 /// Orders drains by start time, then by uid. Status times have a resolution of one second, so neither of two drains is
 /// first until each has certainly observed the other.
 fn earliest_drain<'r>(
-    (started, uid): (Option<Timestamp>, &str),
+    started: Option<Timestamp>,
+    uid: &str,
     records: impl Iterator<Item = &'r Record>,
     now: Timestamp,
 ) -> Option<String> {
@@ -216,38 +217,53 @@ fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
     let mut drain = run.status.drain.take().unwrap_or_else(|| DrainRecord { planned: left, ..DrainRecord::default() });
     drain.left = left;
     drain.evicted = drain.evicted.max(drain.planned - left + count(found.terminating));
-    let shown = found.waiting.iter().take(MAX_WAITING);
-    drain.waiting = shown.map(|one| line(one, &drain.waiting, Time::from(run.input.now).as_str())).collect();
+    list_pods(&mut drain, &found.waiting, run.input.now);
     run.status.drain = Some(drain);
 }
 
-/// Describes a remaining pod, why it remains and since when. An unchanged cause keeps its earlier time.
-fn line(waiting: &WaitingPod, before: &[String], now: &str) -> String {
-    let prefix = format!("{} {}", waiting.full_name(), waiting.why.summary());
-    if matches!(waiting.why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. }) {
-        // The due time is more useful than the start time.
-        let detail = waiting.why.detail();
-        return if detail.is_empty() { prefix } else { format!("{prefix}: {detail}") };
+/// Lists the remaining pods. They change only with their lines, so that a CRD that drops them causes no further writes.
+fn list_pods(drain: &mut DrainRecord, waiting: &[WaitingPod], now: Timestamp) {
+    let before: Vec<_> = drain.remaining().collect();
+    let describe = |pod: &WaitingPod| describe(pod, &before, now);
+    let (pods, lines): (Vec<_>, Vec<_>) = waiting.iter().take(MAX_WAITING).map(describe).unzip();
+    if lines != drain.waiting {
+        (drain.pods, drain.waiting) = (pods, lines);
     }
-    if matches!(waiting.why, WaitReason::Evicting | WaitReason::InFlight)
-        && let Some(previous) = before.iter().find(|line| reports_block(line, &waiting.full_name()))
-    {
-        // During a retry, keep the previous response until a new one arrives.
-        return previous.clone();
-    }
-    let prefix = format!("{prefix}, since ");
-    let same = before.iter().find_map(|line| line.strip_prefix(&prefix)).and_then(|rest| rest.get(..now.len()));
-    let since = same.filter(|since| since.parse::<jiff::Timestamp>().is_ok()).unwrap_or(now);
-    let detail = waiting.why.detail();
-    if detail.is_empty() { format!("{prefix}{since}") } else { format!("{prefix}{since}: {detail}") }
 }
 
-/// Whether a line reports that this pod's eviction was blocked.
-fn reports_block(line: &str, name: &str) -> bool {
-    let says = line.strip_prefix(name).and_then(|rest| rest.strip_prefix(' '));
-    says.is_some_and(|says| {
-        ["was refused", "was denied", "was not evicted", "is blocked"].iter().any(|one| says.starts_with(one))
-    })
+/// Describes a remaining pod, why it remains and since when. An unchanged cause keeps its earlier time.
+fn describe(waiting: &WaitingPod, before: &[(RemainingPod, &str)], now: Timestamp) -> (RemainingPod, String) {
+    let (name, why) = (waiting.full_name(), &waiting.why);
+    let previous = before.iter().find(|(pod, _)| pod.name == name);
+    if let Some((pod, line)) = previous
+        && pod.state == PodWait::Blocked
+        && matches!(why, WaitReason::Evicting | WaitReason::InFlight)
+    {
+        // During a retry, keep the previous response until a new one arrives.
+        return (pod.clone(), (*line).to_owned());
+    }
+    let (cause, detail) = (why.summary(), why.detail());
+    let same = previous.filter(|(pod, _)| pod.cause == cause).and_then(|(pod, _)| pod.since.as_ref()?.instant());
+    // The due time is more useful than the start time.
+    let is_terminating = matches!(why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. });
+    let since = (!is_terminating).then(|| Time::from(same.unwrap_or(now)));
+    let time = since.as_ref().map(|since| format!(", since {since}")).unwrap_or_default();
+    let line = format!("{name} {cause}{time}{}{detail}", if detail.is_empty() { "" } else { ": " });
+    let wave = if let WaitReason::Wave { first } = why { Some(first.to_string()) } else { None };
+    (RemainingPod { name, state: state_of(why).into(), cause, since, wave }, line)
+}
+
+const fn state_of(why: &WaitReason) -> PodWait {
+    match why {
+        WaitReason::Stuck { .. } | WaitReason::Budget(Refusal::Unknown(_) | Refusal::Spent(_)) => PodWait::Waiting,
+        WaitReason::Wave { .. } => PodWait::Wave,
+        WaitReason::Budget(_)
+        | WaitReason::Refused { .. }
+        | WaitReason::Unscheduled { .. }
+        | WaitReason::Failed { .. } => PodWait::Blocked,
+        _ if why.is_leaving() => PodWait::Leaving,
+        _ => PodWait::Waiting,
+    }
 }
 
 /// The remaining pods in one line.
@@ -264,7 +280,7 @@ pub(super) fn waiting_line(run: &Run<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::drain::UnevictableReason;
+    use crate::drain::{UnevictableReason, Wave, WaveKind};
 
     #[test]
     fn earlier_drain_takes_precedence() {
@@ -300,7 +316,7 @@ mod tests {
             ),
         ];
         for (row, records, now, expected) in rows {
-            let found = earliest_drain((Some(at(10)), "m"), records.iter(), at(now));
+            let found = earliest_drain(Some(at(10)), "m", records.iter(), at(now));
             assert_eq!(found.as_deref(), expected, "{row}");
         }
     }
@@ -403,8 +419,43 @@ mod tests {
             ),
         ];
         for (row, waiting, before, expected) in rows {
-            let before: Vec<String> = before.into_iter().map(str::to_owned).collect();
-            assert_eq!(line(&waiting, &before, now), expected, "{row}");
+            let mut drain =
+                DrainRecord { waiting: before.into_iter().map(str::to_owned).collect(), ..Default::default() };
+            list_pods(&mut drain, &[waiting], at(now));
+            assert_eq!(drain.waiting, [expected], "{row}");
+        }
+    }
+
+    #[test]
+    fn a_crd_that_drops_the_pods_loses_nothing_and_causes_no_write() {
+        let (now, budget) = (Timestamp::UNIX_EPOCH, || "shop/web".to_owned());
+        let first = Wave { order: 3, kind: WaveKind::Ordinary, own: false };
+        let rows = [
+            (WaitReason::Terminating { due: now, finalizers: vec!["x".into()] }, PodWait::Leaving),
+            (WaitReason::Evicting, PodWait::Leaving),
+            (WaitReason::InFlight, PodWait::Leaving),
+            (WaitReason::Accepted, PodWait::Leaving),
+            (WaitReason::Stuck { due: now, finalizers: Vec::new(), kubelet_unresponsive: false }, PodWait::Waiting),
+            (WaitReason::Completion, PodWait::Waiting),
+            (WaitReason::Queued, PodWait::Waiting),
+            (WaitReason::Unevictable(UnevictableReason::NoController), PodWait::Waiting),
+            (WaitReason::Budget(Refusal::Spent(budget())), PodWait::Waiting),
+            (WaitReason::Budget(Refusal::TooManyDisrupted(budget())), PodWait::Blocked),
+            (WaitReason::Refused { budget: None, message: "no".into(), until: now }, PodWait::Blocked),
+            (WaitReason::Wave { first }, PodWait::Wave),
+        ];
+        for (why, state) in rows {
+            let waiting = [WaitingPod { namespace: "shop".into(), name: "web-0".into(), uid: "u".into(), why }];
+            let mut written = DrainRecord::default();
+            list_pods(&mut written, &waiting, now);
+            assert_eq!(written.pods[0].state, state, "{written:?}");
+            let pruned = DrainRecord { pods: Vec::new(), ..written.clone() };
+            assert!(pruned.remaining().eq(written.remaining()), "{written:?}");
+            for stored in [written, pruned] {
+                let mut next = stored.clone();
+                list_pods(&mut next, &waiting, after(now, 5));
+                assert_eq!(next, stored);
+            }
         }
     }
 }

@@ -1,13 +1,8 @@
 //! Derives the progress of a drain from the status, for following a run.
 
 use crate::api::Phase;
-use crate::api::record::{FindingRecord, Maintenance};
+use crate::api::record::{FindingRecord, Maintenance, PodWait, RemainingPod};
 use crate::text::sanitize;
-
-/// Marks a pod that waits for an earlier wave, whose name follows. See [`crate::drain::Wait`].
-const BEHIND: &str = " waits for the pods before it (";
-/// Mark pods that are being evicted. They do not count as blocked until they are overdue.
-const LEAVING: [&str; 3] = [" is terminating, due ", " is being evicted", " was evicted"];
 
 /// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,8 +11,8 @@ pub(super) struct Progress {
     planned: i64,
     /// The current wave, if a later one is waiting.
     wave: Option<String>,
-    /// The first blocked pod, with the cause and its start time.
-    blocked: Option<String>,
+    /// The first blocked pod, and its line.
+    blocked: Option<(RemainingPod, String)>,
     /// The number of other blocked pods.
     more: usize,
 }
@@ -32,16 +27,15 @@ impl Progress {
         let drain = status.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
         // No eviction is sent while a gate blocks, so the last responses are out of date.
         let is_evicting = !status.findings.iter().any(FindingRecord::blocks);
-        let behind = |line: &&String| line.contains(BEHIND);
-        let wave = drain.waiting.iter().find(behind).and_then(|line| wave_of(line));
-        let held = |line: &&String| is_evicting && !behind(line) && !LEAVING.iter().any(|on| line.contains(on));
-        let mut held = drain.waiting.iter().filter(held);
+        let is_blocked =
+            |pod: &RemainingPod| is_evicting && !matches!(pod.state.get(), Ok(PodWait::Wave | PodWait::Leaving));
+        let mut held = drain.remaining().filter(|(pod, _)| is_blocked(pod));
         Some(Self {
             // The remaining pods include those that arrived after the drain started.
             gone: (drain.planned - drain.left).max(0),
             planned: drain.planned,
-            wave,
-            blocked: held.next().map(|line| sanitize(line)),
+            wave: drain.remaining().find_map(|(pod, _)| pod.wave),
+            blocked: held.next().map(|(pod, line)| (pod, sanitize(line))),
             more: held.count(),
         })
     }
@@ -49,8 +43,11 @@ impl Progress {
     /// Changes with each quarter of the pods, with the wave, and with the blocked pod or its cause.
     pub(super) fn key(&self) -> Key {
         let quarter = if self.planned > 0 { self.gone.saturating_mul(4) / self.planned } else { 0 };
-        let lead = self.blocked.as_ref().map(|line| line.split(", since ").next().unwrap_or(line).to_owned());
-        (quarter, self.wave.clone(), lead)
+        // The details of a terminating pod contain no counts.
+        let lead = |(pod, line): &(RemainingPod, String)| {
+            if pod.since.is_some() { format!("{} {}", pod.name, pod.cause) } else { line.clone() }
+        };
+        (quarter, self.wave.clone(), self.blocked.as_ref().map(lead))
     }
 
     /// `9 of 12 pods evicted, wave ordinary`
@@ -61,53 +58,23 @@ impl Progress {
 
     /// What blocks the drain, or an empty string.
     pub(super) fn blockers(&self) -> String {
-        let Some(held) = &self.blocked else { return String::new() };
+        let Some((_, held)) = &self.blocked else { return String::new() };
         let more = if self.more > 0 { format!("; and {} more", self.more) } else { String::new() };
         format!("{held}{more}")
     }
-}
-
-fn wave_of(line: &str) -> Option<String> {
-    let (_, rest) = line.split_once(BEHIND)?;
-    // The wave name may include an order in its own parentheses.
-    let (wave, _) = rest.split_once("), since ").or_else(|| rest.rsplit_once(')'))?;
-    Some(wave.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::api::record::DrainRecord;
-    use crate::drain::{WaitReason, Wave, WaveKind};
-    use crate::report::testing::{at, record};
+    use crate::report::testing::record;
 
     fn progress(planned: i64, left: i64, waiting: &[&str]) -> Progress {
         let waiting = waiting.iter().map(|line| (*line).to_owned()).collect();
         let run =
             record("Draining", |s| s.drain = Some(DrainRecord { planned, left, waiting, ..DrainRecord::default() }));
         Progress::of(&run).expect("it drains")
-    }
-
-    /// The status stores sentences, so the markers must match the text that the drain writes.
-    #[test]
-    fn markers_match_the_drain_messages() {
-        let (due, wave) = (at("01:00:50"), Wave { order: 0, kind: WaveKind::Ordinary, own: false });
-        let rows = [
-            (WaitReason::Terminating { due, finalizers: Vec::new() }, true, None),
-            (WaitReason::Evicting, true, None),
-            (WaitReason::InFlight, true, None),
-            (WaitReason::Accepted, true, None),
-            (WaitReason::Stuck { due, finalizers: Vec::new(), kubelet_unresponsive: false }, false, None),
-            (WaitReason::Completion, false, None),
-            (WaitReason::Queued, false, None),
-            (WaitReason::Wave { first: wave }, false, Some("ordinary")),
-        ];
-        for (wait, on_its_way, behind) in rows {
-            let line = format!("shop/web-1 {}, since 2026-11-30T01:00:00Z", wait.summary());
-            let found = progress(2, 1, &[&line]);
-            assert_eq!(found.wave.as_deref(), behind, "{line}");
-            assert_eq!(found.blocked.is_none(), on_its_way || behind.is_some(), "{line}");
-        }
     }
 
     #[test]

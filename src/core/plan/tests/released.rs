@@ -5,7 +5,7 @@ use serde_json::json;
 use super::simulation::Simulation;
 use super::table::{power_loss, with_kured};
 use super::world::{TARGET, UID};
-use crate::api::record::Maintenance;
+use crate::api::record::{Maintenance, PodWait};
 use crate::api::{Phase, SourceId, Time, names};
 
 macro_rules! stored {
@@ -55,4 +55,12 @@ fn stored_runs_are_continued_to_their_end() {
         assert!(sim.status().timeline.starts_with(&timeline));
         sim.assert_nothing_left(phase.as_str());
     }
+}
+
+#[test]
+fn the_pods_of_a_stored_drain_are_read_from_its_lines() {
+    let runs = stored!("stuck-pod-failed").lines().map(|line| serde_json::from_str::<Maintenance>(line).unwrap());
+    let drains: Vec<_> = runs.filter_map(|run| run.status?.drain).collect();
+    let pods: Vec<_> = drains[0].remaining().map(|(pod, _)| (pod.name, pod.state, pod.since)).collect();
+    assert_eq!(pods, [("default/stuck-0".to_owned(), PodWait::Leaving.into(), None)]);
 }

@@ -1,0 +1,93 @@
+//! The stored progress of a drain.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Lenient, Time};
+
+/// Progress of the drain. Lists are sorted worst first and can be truncated.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DrainRecord {
+    /// The number of pods to evict when the drain started.
+    pub planned: i64,
+    /// The number of evictions that the API server accepted.
+    pub evicted: i64,
+    /// The number of pods still on the node.
+    pub left: i64,
+    /// The remaining pods and what each is waiting for.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<String>,
+    /// The same pods as in `waiting`, for programs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pods: Vec<RemainingPod>,
+    /// Pods that a controller creates on the node after this time are not evicted. RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cutoff: Option<Time>,
+    /// Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub impossible_since: Option<Time>,
+}
+
+crate::api::names! {
+    /// What a pod on a draining node waits for.
+    PodWait, "state", {
+        /// It is being evicted or is terminating, and is not overdue.
+        Leaving = "leaving",
+        /// An earlier wave comes first.
+        Wave = "wave",
+        /// Its eviction was refused, or would be.
+        Blocked = "blocked",
+        /// Anything else.
+        Waiting = "waiting",
+    }
+}
+
+/// A pod that is still on the node.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RemainingPod {
+    /// `namespace/name`
+    pub name: String,
+    /// `leaving`, `wave`, `blocked` or `waiting`.
+    pub state: Lenient<PodWait>,
+    /// A description that stays the same while the pod waits for the same thing.
+    pub cause: String,
+    /// Since when it has had this cause, RFC 3339 UTC. Not set for a terminating pod.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
+    /// In state `wave`: the wave that comes first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wave: Option<String>,
+}
+
+impl DrainRecord {
+    /// Each listed pod, with its line of `waiting`.
+    pub fn remaining(&self) -> impl Iterator<Item = (RemainingPod, &str)> {
+        let pod = |index, line| self.pods.get(index).cloned().unwrap_or_else(|| RemainingPod::parse(line));
+        self.waiting.iter().map(String::as_str).enumerate().map(move |(index, line)| (pod(index, line), line))
+    }
+}
+
+impl RemainingPod {
+    /// Reads `NAME CAUSE[, since TIME][: DETAIL]`. Older versions stored only this line, and an older CRD drops the rest.
+    fn parse(line: &str) -> Self {
+        const LEAVING: &[&str] = &["is terminating, due ", "is ending, due ", "is being evicted", "was evicted"];
+        const BLOCKED: &[&str] = &["was refused", "was denied", "was not evicted", "is blocked"];
+        let before_detail = |text: &str| text.split(": ").next().unwrap_or_default().to_owned();
+        let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let (cause, since) = match rest.split_once(", since ") {
+            Some((cause, rest)) => (cause.to_owned(), Some(Time::from(before_detail(rest).as_str()))),
+            None => (before_detail(rest), None),
+        };
+        let wave = cause.strip_prefix("waits for the pods before it (").and_then(|rest| rest.strip_suffix(')'));
+        let is_one_of = |starts: &[&str]| starts.iter().any(|start| cause.starts_with(start));
+        let state = match wave {
+            Some(_) => PodWait::Wave,
+            None if is_one_of(LEAVING) => PodWait::Leaving,
+            None if is_one_of(BLOCKED) => PodWait::Blocked,
+            None => PodWait::Waiting,
+        };
+        Self { name: name.to_owned(), state: state.into(), since, wave: wave.map(str::to_owned), cause }
+    }
+}
