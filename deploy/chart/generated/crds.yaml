@@ -697,6 +697,33 @@ spec:
                     description: The number of pods to evict when the drain started.
                     format: int64
                     type: integer
+                  pods:
+                    description: The same pods as in `waiting`, for programs.
+                    items:
+                      description: A pod that is still on the node.
+                      properties:
+                        cause:
+                          default: ""
+                          description: A description that stays the same while the pod waits for the same thing.
+                          type: string
+                        name:
+                          default: ""
+                          description: "`namespace/name`"
+                          type: string
+                        since:
+                          description: Since when it has had this cause, RFC 3339 UTC. Not set for a terminating pod.
+                          nullable: true
+                          type: string
+                        state:
+                          default: ""
+                          description: "`leaving`, `wave`, `blocked` or `waiting`."
+                          type: string
+                        wave:
+                          description: "In state `wave`: the wave that comes first."
+                          nullable: true
+                          type: string
+                      type: object
+                    type: array
                   waiting:
                     description: The remaining pods and what each is waiting for.
                     items:
@@ -1267,6 +1294,9 @@ spec:
                         reason:
                           description: The reason of the finding that caused the notification.
                           type: string
+                        reminder:
+                          description: Whether it repeats an earlier notification.
+                          type: boolean
                         resolves:
                           description: IDs of earlier notifications in this outbox whose problem has ended.
                           items:
@@ -1814,6 +1844,9 @@ spec:
                         reason:
                           description: The reason of the finding that caused the notification.
                           type: string
+                        reminder:
+                          description: Whether it repeats an earlier notification.
+                          type: boolean
                         resolves:
                           description: IDs of earlier notifications in this outbox whose problem has ended.
                           items:
