@@ -28,4 +28,6 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     let nodes = document["nodes"].as_array().expect("nodes");
     assert_eq!((queued.code, nodes.len()), (0, 2), "{queued}");
     assert!(nodes.iter().all(|node| node["result"] == "queued" && node["begins"]["when"] == "window"), "{queued}");
+    let is_delayed = |node: &&Value| node["message"].as_str().is_some_and(|message| message.contains(" expected "));
+    assert_eq!(nodes.iter().filter(is_delayed).count(), 1, "one of them waits for the other: {queued}");
 }
