@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
+use kube::api::GetParams;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
@@ -15,7 +16,7 @@ use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
 use maint_core::text::sanitize;
-use maint_engine::client::{Exchange, get_with_retries};
+use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeRecords, KubeWatches, RecordChanges, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
 use maint_engine::observe::{KubeReader, LiveObserver};
@@ -253,9 +254,10 @@ impl Session {
             let kind = kind.parse().unwrap_or(maint_core::facts::FailureKind::Server);
             Observation::Failed { kind, detail, at }
         };
-        let namespace = &self.settings.namespace;
-        let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{}", names::LEASE);
-        let (code, body) = match get_with_retries(&self.client, &self.clock, &path, LEASE_TIMEOUT, LEASE_BYTES).await {
+        let request =
+            api::of_source(&Lease::SPEC, Some(&self.settings.namespace)).get(names::LEASE, &GetParams::default());
+        let exchange = send_with_retries(&self.client, &self.clock, request, &[], LEASE_TIMEOUT, LEASE_BYTES).await;
+        let (code, body) = match exchange {
             Exchange::Complete { head, body, truncated: false } => (head.status.as_u16(), body),
             Exchange::Complete { .. } => return failed("server", "the Lease is larger than 256 KiB".to_owned()),
             Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => {

@@ -11,6 +11,7 @@ use maint_core::installation::{Choice, Installation};
 use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, connect_any, install_crypto_provider};
+use maint_engine::execute::KubeCalls;
 use maint_engine::observe::installation::{api_server_ips, traces};
 use maint_engine::observe::{KubeReader, LiveObserver};
 use maint_engine::probe::{ProbeIdentity, ProbeServers};
@@ -83,7 +84,7 @@ impl Connection {
     /// Builds the clients that probe each API server.
     pub fn probe_servers(&self) -> ProbeServers {
         let namespace = &self.installation.settings.namespace;
-        ProbeServers::new(&self.access, &self.probe, self.client.clone(), self.clock.clone(), namespace)
+        ProbeServers::new(&self.access, &self.probe, KubeCalls::new(self.client.clone(), self.clock.clone()), namespace)
     }
 
     /// Builds an observer. With published settings, it sends no request outside the Kubernetes API.

@@ -4,6 +4,7 @@
 //! minutes on a 429 or 503. Reads use [`retry_throttled`] instead.
 
 mod access;
+pub mod api;
 mod connect;
 mod error;
 mod exchange;
@@ -19,7 +20,7 @@ mod transport;
 pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME};
 pub use connect::{connect, connect_any};
 pub use error::ClientError;
-pub use exchange::{Exchange, get, get_with_retries};
+pub use exchange::{Exchange, send, send_with_retries};
 pub use failover::{EndpointAttempt, Failover, Rotation};
 pub use fetch::{Fetch, HttpFetch};
 pub(crate) use outside::{HttpClient, causes, read_body};

@@ -38,7 +38,7 @@ pub use receipts::Receipts;
 pub use receiver_checks::ReceiverChecks;
 pub use reconciler::{Ports, Reconciler, ReconcilerEnd};
 pub use recorder::Sinks;
-pub use records::{KubeRecords, Records};
+pub use records::{KubeRecords, Records, UNFINISHED};
 pub use reporter::{ReportContext, Reporter};
 pub use state_writer::{PendingState, StateWriter};
 pub use watch::{KubeWatches, RecordChanges, WatchEvent, WatchEvents, WatchTarget, Watches};

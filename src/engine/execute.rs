@@ -18,33 +18,31 @@ mod report;
 mod sentinel_pod;
 mod state;
 
-use std::sync::Arc;
-
-use http::Method;
-use k8s_openapi::api::core::v1::Pod;
-use maint_core::api::names;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
+use kube::api::{DeleteParams, Patch, PropagationPolicy};
+use kube::core::Request;
+use maint_core::api::names::{self, FIELD_MANAGER};
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
 use maint_core::plan::{Effect, FINALIZER};
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-pub use call::{BodyFormat, Calls, KubeCalls, Reply, WRITE_LIMIT, message_of, send};
-pub(crate) use call::{name_in, page_of};
+use call::fenced;
+pub use call::{Calls, KubeCalls, Reply, WRITE_LIMIT};
+pub(crate) use call::{decode, list_all};
 pub use error::WriteError;
 pub use eviction::{EVICTION_LIMIT, PodPresence, classify_eviction};
-pub(crate) use kured_lock::patch as lock_patch;
+pub(crate) use kured_lock::request as lock_request;
 pub use port::Fenced;
-pub use report::{KubeReports, REPORTS, Reports};
+pub use report::{KubeReports, Reports};
 pub use state::StateWrite;
 
+use crate::client::api::{self, ApiRequest, patch_as, post_as};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
-
-/// The API path of Maintenances.
-pub const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
 
 /// Performs fenced writes through [`Calls`], backed by a kube client or a fake.
 pub struct KubeFenced<C = KubeCalls> {
@@ -67,59 +65,47 @@ impl<C> KubeFenced<C> {
 }
 
 impl<C: Calls> KubeFenced<C> {
-    async fn call(
-        &self,
-        guard: &LeaseGuard,
-        method: Method,
-        path: &str,
-        form: BodyFormat,
-        body: Value,
-    ) -> Result<Arc<Value>, WriteError> {
-        // The Lease must outlast the timeout of this request.
-        guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
-        let response = self.calls.call(method.clone(), path, form, body).await;
-        match &response {
-            Ok(_) => tracing::debug!(%method, path, "write succeeded"),
-            Err(error) => tracing::debug!(%method, path, category = error.category(), %error, "write failed"),
+    async fn write(&self, guard: &LeaseGuard, request: ApiRequest) -> Result<(), WriteError> {
+        fenced(&self.calls, guard, request).await.map(drop)
+    }
+
+    async fn create(&self, guard: &LeaseGuard, objects: Request, object: Value) -> Result<(), WriteError> {
+        match self.write(guard, objects.create(&post_as(FIELD_MANAGER), api::body(&object)?)?).await {
+            // The object already exists. Its name derives from the Maintenance, so it belongs to this run.
+            Err(WriteError::Conflict(_)) => Ok(()),
+            other => other,
         }
-        response
+    }
+
+    /// Sends a write that is unnecessary if its object is gone.
+    async fn remove(&self, guard: &LeaseGuard, request: ApiRequest) -> Result<(), WriteError> {
+        match self.write(guard, request).await {
+            Err(WriteError::NotFound(_)) => Ok(()),
+            other => other,
+        }
     }
 
     async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Pod) -> Result<(), WriteError> {
-        let path = format!("/api/v1/namespaces/{namespace}/pods?fieldManager=maint");
-        match self.call(guard, Method::POST, &path, BodyFormat::Json, json!(pod)).await {
-            // The pod already exists. Its name derives from the Maintenance, so it belongs to this run.
-            Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
-            Err(error) => Err(error),
-        }
+        self.create(guard, api::namespaced::<Pod>(namespace), json!(pod)).await
     }
 
     async fn delete_pod(&self, guard: &LeaseGuard, namespace: &str, name: &str, uid: &str) -> Result<(), WriteError> {
-        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        let body = json!({"preconditions": {"uid": uid}, "gracePeriodSeconds": 5});
-        match self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await {
-            Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
-            Err(error) => Err(error),
-        }
+        self.remove(guard, api::namespaced::<Pod>(namespace).delete(name, &api::if_uid(uid).grace_period(5))?).await
     }
+}
 
-    async fn set_finalizer(
-        &self,
-        guard: &LeaseGuard,
-        record: &Maintenance,
-        present: bool,
-    ) -> Result<Arc<Value>, WriteError> {
-        let mut finalizers = record.metadata.finalizers.clone().unwrap_or_default();
-        finalizers.retain(|one| one != FINALIZER);
-        if present {
-            finalizers.push(FINALIZER.to_owned());
-        }
-        let body = json!({
-            "metadata": {"resourceVersion": record.metadata.resource_version, "finalizers": finalizers},
-        });
-        let path = format!("{RECORDS}/{}?fieldManager=maint", record.metadata.name.as_deref().unwrap_or_default());
-        self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await
+/// Builds the patch that adds or removes maint's finalizer.
+fn set_finalizer(record: &Maintenance, present: bool) -> Result<ApiRequest, WriteError> {
+    let mut finalizers = record.metadata.finalizers.clone().unwrap_or_default();
+    finalizers.retain(|one| one != FINALIZER);
+    if present {
+        finalizers.push(FINALIZER.to_owned());
     }
+    let body = json!({
+        "metadata": {"resourceVersion": record.metadata.resource_version, "finalizers": finalizers},
+    });
+    let name = record.metadata.name.as_deref().unwrap_or_default();
+    Ok(api::all::<Maintenance>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(body))?)
 }
 
 impl<C: Calls> Fenced for KubeFenced<C> {
@@ -131,22 +117,19 @@ impl<C: Calls> Fenced for KubeFenced<C> {
     ) -> Result<Maintenance, WriteError> {
         let mut next = record.clone();
         next.status = Some(status.clone());
-        let body = serde_json::to_value(&next).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        let name = record.metadata.name.as_deref().unwrap_or_default();
-        let path = format!("{RECORDS}/{name}/status?fieldManager=maint");
-        let response = self.call(guard, Method::PUT, &path, BodyFormat::Json, body).await?;
-        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("invalid response: {error}")))
+        let (name, body) = (record.metadata.name.as_deref().unwrap_or_default(), api::body(&next)?);
+        let request = api::all::<Maintenance>().replace_subresource("status", name, &post_as(FIELD_MANAGER), body)?;
+        decode(&*fenced(&self.calls, guard, request).await?)
     }
 
     async fn write_state(&self, guard: &LeaseGuard, write: &StateWrite) -> Result<(), WriteError> {
-        let base = format!("/api/v1/namespaces/{}/configmaps", self.settings.namespace);
+        let config_maps = api::namespaced::<ConfigMap>(&self.settings.namespace);
         let body = state::body(write, &self.settings.namespace);
-        if write.resource_version.is_none() {
-            let path = format!("{base}?fieldManager=maint");
-            return self.call(guard, Method::POST, &path, BodyFormat::Json, body).await.map(drop);
-        }
-        let path = format!("{base}/{}?fieldManager=maint", names::STATE_CONFIG_MAP);
-        self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
+        let request = match write.resource_version {
+            None => config_maps.create(&post_as(FIELD_MANAGER), api::body(&body)?),
+            Some(_) => config_maps.patch(names::STATE_CONFIG_MAP, &patch_as(FIELD_MANAGER), &Patch::Merge(body)),
+        };
+        self.write(guard, request?).await
     }
 
     async fn evict(
@@ -161,11 +144,8 @@ impl<C: Calls> Fenced for KubeFenced<C> {
 
     async fn perform(&self, guard: &LeaseGuard, record: &Maintenance, effect: &Effect) -> Result<(), WriteError> {
         match effect {
-            Effect::AddFinalizer => self.set_finalizer(guard, record, true).await.map(drop),
-            Effect::RemoveFinalizer => match self.set_finalizer(guard, record, false).await {
-                Err(WriteError::NotFound(_)) => Ok(()),
-                other => other.map(drop),
-            },
+            Effect::AddFinalizer => self.write(guard, set_finalizer(record, true)?).await,
+            Effect::RemoveFinalizer => self.remove(guard, set_finalizer(record, false)?).await,
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::CreateActionPod { name, node, boot_id } => {
@@ -197,29 +177,21 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Effect::CreateHookJob(attempt) => {
                 let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
                 let job = hook_job::manifest(&self.settings, record, attempt).ok_or_else(missing)?;
-                let path = format!("{}?fieldManager=maint", hook_job::path());
-                match self.call(guard, Method::POST, &path, BodyFormat::Json, job).await {
-                    Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
-                    Err(error) => Err(error),
-                }
+                self.create(guard, api::namespaced::<Job>(names::HOOKS), job).await
             }
             Effect::DeleteHookJob { name, uid } => {
                 // By default, the pods of a deleted Job keep running.
-                let body = json!({"preconditions": {"uid": uid}, "propagationPolicy": "Background"});
-                let path = format!("{}/{name}", hook_job::path());
-                match self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await {
-                    Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
-                    Err(error) => Err(error),
-                }
+                let options =
+                    DeleteParams { propagation_policy: Some(PropagationPolicy::Background), ..api::if_uid(uid) };
+                self.remove(guard, api::namespaced::<Job>(names::HOOKS).delete(name, &options)?).await
             }
             Effect::CallHook(_) => Err(WriteError::Invalid("a hook's call is no API request".to_owned())),
             Effect::SetLock(set) => {
-                let path = kured_lock::path(set);
-                match self.call(guard, Method::PATCH, &path, BodyFormat::Patch, kured_lock::patch(set)).await {
+                match self.write(guard, lock_request(set, FIELD_MANAGER)?).await {
                     // The API server returns this, without details, for a failed `test`. It means that another client
                     // wrote first.
                     Err(WriteError::Invalid(message)) => Err(WriteError::Conflict(message)),
-                    other => other.map(drop),
+                    other => other,
                 }
             }
             Effect::Cordon { node, .. }
@@ -229,9 +201,11 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             | Effect::IncludeInLoadBalancers { node, .. }
             | Effect::MarkVerified { node, .. } => {
                 let Some(body) = node::patch(effect) else { return Ok(()) };
-                let path = format!("/api/v1/nodes/{node}?fieldManager=maint");
-                self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
+                self.write(guard, api::all::<Node>().patch(node, &patch_as(FIELD_MANAGER), &Patch::Merge(body))?).await
             }
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -34,6 +34,7 @@ use maint_core::{kured, network};
 use tokio::sync::Semaphore;
 
 use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};
+use crate::execute::KubeCalls;
 use crate::ports::{Observe, Reader, Servers, Wanted};
 use crate::probe::{ProbeServers, Prober};
 use crate::runtime::Clock;
@@ -275,7 +276,8 @@ impl LiveObserver {
     /// As for [`connect`].
     pub async fn connect(options: &AccessOptions, settings: Arc<Settings>, clock: Clock) -> Result<Self, ClientError> {
         let (access, client) = connect(options, &clock).await?;
-        let servers = ProbeServers::new(&access, &options.probe, client.clone(), clock.clone(), &settings.namespace);
+        let calls = KubeCalls::new(client.clone(), clock.clone());
+        let servers = ProbeServers::new(&access, &options.probe, calls, &settings.namespace);
         let reader = KubeReader::new(client, clock.clone());
         Ok(Self::new(reader, servers, settings, clock))
     }

@@ -8,17 +8,21 @@ mod dry_run;
 mod events;
 mod inspect;
 
-use std::sync::Arc;
-
-use http::Method;
+use k8s_openapi::api::core::v1::{ConfigMap, Node};
+use kube::api::Patch;
+use kube::core::Request;
+use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Acceptance, LastQuery, Unhalt, names};
 use maint_core::plan::{LockChange, SetLock};
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::execute::{BodyFormat, Calls, KubeCalls, RECORDS, REPORTS, WriteError, lock_patch};
+use crate::client::api::{self, patch_as, post_as};
+use crate::execute::{Calls, KubeCalls, WriteError, decode, lock_request};
 use crate::runtime::Clock;
+
+/// The field manager of a user's writes.
+const USER_MANAGER: &str = "maint-cli";
 
 /// The spec fields that may change after creation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,8 +90,9 @@ impl<C> Requests<C> {
 }
 
 impl<C: Calls> Requests<C> {
-    async fn call(&self, method: Method, path: &str, form: BodyFormat, body: Value) -> Result<Arc<Value>, WriteError> {
-        self.calls.call(method, path, form, body).await
+    /// Sends a merge patch on behalf of a user.
+    async fn patch(&self, objects: &Request, name: &str, patch: Value) -> Result<(), WriteError> {
+        self.calls.call(objects.patch(name, &patch_as(USER_MANAGER), &Patch::Merge(patch))?).await.map(drop)
     }
 
     /// Creates a Maintenance.
@@ -95,10 +100,8 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// [`WriteError::Conflict`] if the name is taken, [`WriteError::NotFound`] if the CRD is missing.
     pub async fn create(&self, record: &Maintenance) -> Result<Maintenance, WriteError> {
-        let body = serde_json::to_value(record).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        let response =
-            self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint-cli"), BodyFormat::Json, body).await?;
-        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("invalid response: {error}")))
+        let request = api::all::<Maintenance>().create(&post_as(USER_MANAGER), api::body(record)?)?;
+        decode(&*self.calls.call(request).await?)
     }
 
     /// Creates a pending Maintenance on behalf of the service. Returns false if another replica already created it.
@@ -106,8 +109,7 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// [`WriteError::NotFound`] if the CRD is missing. See [`WriteError`] for the rest.
     pub async fn create_pending(&self, record: &Maintenance) -> Result<bool, WriteError> {
-        let body = serde_json::to_value(record).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        match self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint"), BodyFormat::Json, body).await {
+        match self.calls.call(api::all::<Maintenance>().create(&post_as(FIELD_MANAGER), api::body(record)?)?).await {
             Ok(_) => Ok(true),
             Err(WriteError::Conflict(_)) => Ok(false),
             Err(error) => Err(error),
@@ -125,9 +127,8 @@ impl<C: Calls> Requests<C> {
             "annotations": {names::ANNOTATION_ASKED: text},
         }});
         let name = record.metadata.name.as_deref().unwrap_or_default();
-        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint"), BodyFormat::Merge, body)
-            .await
-            .map(drop)
+        let request = api::all::<Maintenance>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(body))?;
+        self.calls.call(request).await.map(drop)
     }
 
     /// Accepts a post-check that did not pass, so that runs can start again.
@@ -135,11 +136,10 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// See [`WriteError`].
     pub async fn accept(&self, report: &str, command: &Acceptance) -> Result<MaintenanceReport, WriteError> {
-        let (path, body) =
-            (format!("{REPORTS}/{report}?fieldManager=maint-cli"), json!({"spec": {"accepted": command}}));
-        let response = self.call(Method::PATCH, &path, BodyFormat::Merge, body).await?;
-        MaintenanceReport::deserialize(&*response)
-            .map_err(|error| WriteError::Server(format!("invalid response: {error}")))
+        let patch = Patch::Merge(json!({"spec": {"accepted": command}}));
+        decode(
+            &*self.calls.call(api::all::<MaintenanceReport>().patch(report, &patch_as(USER_MANAGER), &patch)?).await?,
+        )
     }
 
     /// Writes an operator command to a Maintenance's spec. With a resourceVersion this is a compare-and-swap: if two
@@ -158,8 +158,7 @@ impl<C: Calls> Requests<C> {
         if let Some(version) = resource_version {
             body["metadata"] = json!({"resourceVersion": version});
         }
-        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint-cli"), BodyFormat::Merge, body).await?;
-        Ok(())
+        self.patch(&api::all::<Maintenance>(), name, body).await
     }
 
     /// Marks a pending Maintenance as superseded by a newer one.
@@ -168,8 +167,7 @@ impl<C: Calls> Requests<C> {
     /// See [`WriteError`].
     pub async fn supersede(&self, name: &str, by: &str) -> Result<(), WriteError> {
         let body = json!({"spec": {"supersededBy": by}});
-        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint-cli"), BodyFormat::Merge, body).await?;
-        Ok(())
+        self.patch(&api::all::<Maintenance>(), name, body).await
     }
 
     /// Halts all maintenance, or lifts the halt (`None`).
@@ -185,11 +183,9 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// See [`WriteError`].
     pub async fn set_control(&self, key: &str, document: Option<&Value>) -> Result<(), WriteError> {
-        let base = format!("/api/v1/namespaces/{}/configmaps", self.namespace);
+        let config_maps = api::namespaced::<ConfigMap>(&self.namespace);
         let text = document.map(Value::to_string);
-        let patch = json!({"data": {key: text}});
-        let one = format!("{base}/{}?fieldManager=maint-cli", names::CONTROL_CONFIG_MAP);
-        match self.call(Method::PATCH, &one, BodyFormat::Merge, patch).await {
+        match self.patch(&config_maps, names::CONTROL_CONFIG_MAP, json!({"data": {key: text}})).await {
             Err(WriteError::NotFound(_)) if document.is_none() => Ok(()),
             Err(WriteError::NotFound(_)) => {
                 let body = json!({
@@ -197,23 +193,19 @@ impl<C: Calls> Requests<C> {
                     "metadata": {"name": names::CONTROL_CONFIG_MAP, "namespace": self.namespace},
                     "data": {key: text},
                 });
-                self.call(Method::POST, &format!("{base}?fieldManager=maint-cli"), BodyFormat::Json, body)
-                    .await
-                    .map(drop)
+                self.calls.call(config_maps.create(&post_as(USER_MANAGER), api::body(&body)?)?).await.map(drop)
             }
-            other => other.map(drop),
+            other => other,
         }
     }
 
     /// Removes the halt and records who did, for the notification.
     pub async fn unhalt(&self, unhalt: &Unhalt) -> Result<(), WriteError> {
-        let (namespace, name) = (&self.namespace, names::CONTROL_CONFIG_MAP);
-        let path = format!("/api/v1/namespaces/{namespace}/configmaps/{name}?fieldManager=maint-cli");
         let patch =
             json!({"data": {names::CONTROL_HALT_KEY: null, names::CONTROL_UNHALT_KEY: json!(unhalt).to_string()}});
-        match self.call(Method::PATCH, &path, BodyFormat::Merge, patch).await {
+        match self.patch(&api::namespaced::<ConfigMap>(&self.namespace), names::CONTROL_CONFIG_MAP, patch).await {
             Err(WriteError::NotFound(_)) => Ok(()),
-            other => other.map(drop),
+            other => other,
         }
     }
 
@@ -224,8 +216,7 @@ impl<C: Calls> Requests<C> {
     pub async fn hold(&self, node: &str, hold: Option<&Value>) -> Result<(), WriteError> {
         let text = hold.map(Value::to_string);
         let body = json!({"metadata": {"annotations": {names::ANNOTATION_HOLD: text}}});
-        let path = format!("/api/v1/nodes/{node}?fieldManager=maint-cli");
-        self.call(Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
+        self.patch(&api::all::<Node>(), node, body).await
     }
 
     /// Removes a holder from kured's lock.
@@ -241,11 +232,7 @@ impl<C: Calls> Requests<C> {
             after: lock.after.clone(),
             why: LockChange::Release,
         };
-        let path = format!(
-            "/apis/apps/v1/namespaces/{}/daemonsets/{}?fieldManager=maint-cli",
-            lock.namespace, lock.daemon_set
-        );
-        match self.call(Method::PATCH, &path, BodyFormat::Patch, lock_patch(&set)).await {
+        match self.calls.call(lock_request(&set, USER_MANAGER)?).await {
             // A failed JSON Patch `test` returns 422 without details. The patch itself is valid, so the lock must have
             // changed.
             Err(WriteError::Invalid(_)) => {

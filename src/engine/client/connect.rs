@@ -6,7 +6,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use maint_core::matrix::classify::{ProbeResult, one_line};
 
-use super::{Access, AccessOptions, ClientError, Exchange, FALLBACK_SERVER_NAME, FailureClass, get};
+use super::{Access, AccessOptions, ClientError, Exchange, FALLBACK_SERVER_NAME, FailureClass, api, send};
 use crate::ports::Servers;
 use crate::runtime::Clock;
 
@@ -84,7 +84,7 @@ async fn connect_other<'a>(
 /// Returns the status code of `/version`.
 pub(super) async fn check(server: &str, client: &kube::Client, clock: &Clock) -> Result<u16, ClientError> {
     let server = server.to_owned();
-    match get(client, clock, "/version", &[], LIMIT, 4_096).await {
+    match send(client, clock, api::get("/version"), &[], LIMIT, 4_096).await {
         Exchange::Failed(failure) if failure.class == FailureClass::Credentials => {
             Err(ClientError::Credentials { detail: failure.detail })
         }

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use http::HeaderValue;
 use http_body_util::BodyExt;
 use hyper::body::Body as _;
 use kube::client::Body;
 use maint_core::matrix::classify::{ProbeResult, Response, one_line};
 
+use super::api::{ApiRequest, RequestError};
 use super::{Failure, FailureClass, classify, retry_after, retry_throttled};
 use crate::runtime::Clock;
 
@@ -63,41 +65,45 @@ pub(crate) fn header(head: &http::response::Parts, name: &http::HeaderName) -> S
     head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }
 
-/// Sends a GET and reads at most `body_limit` bytes, all within `limit`.
-pub async fn get(
+/// Sends a request once and reads at most `body_limit` bytes, all within `limit`. A request that could not be built
+/// fails like one that was not sent.
+pub async fn send(
     client: &kube::Client,
     clock: &Clock,
-    path: &str,
+    request: Result<ApiRequest, RequestError>,
     headers: &[(&'static str, &'static str)],
     limit: Duration,
     body_limit: usize,
 ) -> Exchange {
-    let mut request = http::Request::get(path);
-    for (name, value) in headers {
-        request = request.header(*name, *value);
-    }
-    let request = match request.body(Body::empty()) {
-        Ok(request) => request,
+    let mut request = match request {
+        Ok(request) => request.map(Body::from),
         Err(error) => {
-            let detail = one_line(&format!("cannot build the request: {error}"));
-            return Exchange::Failed(Failure { class: FailureClass::Credentials, detail });
+            return Exchange::Failed(Failure {
+                class: FailureClass::Credentials,
+                detail: one_line(&error.to_string()),
+            });
         }
     };
-    match clock.timeout(limit, exchange(client, request, body_limit)).await {
-        Ok(exchange) => exchange,
-        Err(elapsed) => Exchange::TimedOut(elapsed.limit),
+    for &(name, value) in headers {
+        request.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
     }
+    clock.timeout(limit, exchange(client, request, body_limit)).await.unwrap_or(Exchange::TimedOut(limit))
 }
 
-/// Like [`get`], but retries a 429 within `limit`.
-pub async fn get_with_retries(
+/// Like [`send`], but retries a GET after a 429 within `limit`. A write is never retried.
+pub async fn send_with_retries(
     client: &kube::Client,
     clock: &Clock,
-    path: &str,
+    request: Result<ApiRequest, RequestError>,
+    headers: &[(&'static str, &'static str)],
     limit: Duration,
     body_limit: usize,
 ) -> Exchange {
-    let read = || get(client, clock, path, &[], limit, body_limit);
+    let request = match request {
+        Ok(request) if request.method() == http::Method::GET => request,
+        other => return send(client, clock, other, headers, limit, body_limit).await,
+    };
+    let read = || send(client, clock, Ok(request.clone()), headers, limit, body_limit);
     let attempts = retry_throttled(clock, limit, read, |exchange| match exchange {
         Exchange::Complete { head, .. } if head.status == 429 => Some(retry_after(head)),
         _ => None,

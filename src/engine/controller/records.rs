@@ -2,11 +2,12 @@
 
 use std::future::Future;
 
-use http::Method;
+use kube::api::{GetParams, ListParams};
 use maint_core::api::record::Maintenance;
-use serde_json::Value;
+use serde::Deserialize as _;
 
-use crate::execute::{BodyFormat, RECORDS, WriteError, name_in, page_of, send};
+use crate::client::api;
+use crate::execute::{Calls as _, KubeCalls, WriteError, list_all};
 use crate::request::Requests;
 use crate::runtime::Clock;
 
@@ -14,6 +15,8 @@ use crate::runtime::Clock;
 const PAGE: u32 = 200;
 /// Maximum number of pages in one list. A longer list is an error.
 const MAX_PAGES: usize = 100;
+/// The field selector for unfinished Maintenances.
+pub const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
 
 /// Reads Maintenances.
 pub trait Records: Send + Sync {
@@ -28,58 +31,31 @@ pub trait Records: Send + Sync {
 
 /// Reads Maintenances through a kube client.
 #[derive(Clone)]
-pub struct KubeRecords {
-    client: kube::Client,
-    clock: Clock,
-}
+pub struct KubeRecords(pub(crate) KubeCalls);
 
 impl KubeRecords {
     /// Creates a reader.
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
-        Self { client, clock }
+        Self(KubeCalls::new(client, clock))
     }
 
     /// Returns a [`Requests`] that uses the same client.
     pub(super) fn requests(&self) -> Requests {
-        Requests::new(self.client.clone(), self.clock.clone(), String::new())
+        Requests::with_calls(self.0.clone(), self.0.clock().clone(), String::new())
     }
 
     /// Lists the Maintenances, optionally including finished ones, with an error message for each malformed one.
     /// Fails if the list failed.
     pub async fn all(&self, include_finished: bool) -> Result<(Vec<Maintenance>, Vec<String>), WriteError> {
-        let selector = if include_finished {
-            ""
-        } else {
-            "&fieldSelector=status.phase%21%3DSucceeded%2Cstatus.phase%21%3DFailed%2Cstatus.phase%21%3DCancelled"
-        };
-        let (mut records, mut malformed) = (Vec::new(), Vec::new());
-        let mut next = String::new();
-        for _ in 0..MAX_PAGES {
-            let page = self.read(&format!("{RECORDS}?limit={PAGE}{selector}{next}")).await?;
-            let (items, token) = page_of(&page, "MaintenanceList")?;
-            for item in items {
-                match serde_json::from_value::<Maintenance>(item.clone()) {
-                    Ok(record) => records.push(record),
-                    Err(error) => malformed.push(format!("Maintenance {}: {error}", name_in(item))),
-                }
-            }
-            if token.is_empty() {
-                return Ok((records, malformed));
-            }
-            next = format!("&continue={token}");
-        }
-        Err(WriteError::Server(format!("the list of Maintenances does not end after {MAX_PAGES} pages")))
-    }
-
-    async fn read(&self, path: &str) -> Result<Value, WriteError> {
-        send(&self.client, &self.clock, Method::GET, path, BodyFormat::Json, None).await.map_err(WriteError::for_read)
+        let field_selector = (!include_finished).then(|| UNFINISHED.to_owned());
+        list_all(&self.0, ListParams { field_selector, limit: Some(PAGE), ..ListParams::default() }, MAX_PAGES).await
     }
 }
 
 impl Records for KubeRecords {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
-        match self.read(&format!("{RECORDS}/{name}")).await {
-            Ok(value) => serde_json::from_value(value)
+        match self.0.read(api::all::<Maintenance>().get(name, &GetParams::default())?).await {
+            Ok(value) => Maintenance::deserialize(&*value)
                 .map(Some)
                 .map_err(|error| WriteError::Server(format!("the record {name} cannot be understood: {error}"))),
             Err(WriteError::NotFound(_)) => Ok(None),

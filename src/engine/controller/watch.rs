@@ -7,27 +7,23 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::BodyExt;
+use k8s_openapi::api::apps::v1::DaemonSet;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use kube::api::WatchParams;
 use kube::client::Body;
+use kube::core::Request;
+use maint_core::api::record::Maintenance;
 use maint_core::facts::{EndpointSlice, Item, Source};
 use serde_json::Value;
 
-use crate::execute::RECORDS;
+use crate::client::api;
 use crate::runtime::Clock;
-
-/// Path and selector of the EndpointSlice `kubernetes`.
-const API_SERVERS: &str =
-    "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices?fieldSelector=metadata.name%3Dkubernetes";
-
-/// Path of all DaemonSets.
-const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
-
-/// Path of all PodDisruptionBudgets.
-const BUDGETS: &str = "/apis/policy/v1/poddisruptionbudgets";
 
 /// The server ends a watch after this time. Restarting it also detects dead connections.
 const SERVER_LIMIT: Duration = Duration::from_secs(40);
-/// The server ends the watch of [`RecordChanges`] after this many seconds.
-const RECORD_SECONDS: u64 = 3600;
+/// The server ends the watch of [`RecordChanges`] after this time.
+const RECORD_LIMIT: Duration = Duration::from_secs(3600);
 /// A connection that is silent for this long is considered dead.
 pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(45);
 /// Delay before restarting a failed watch.
@@ -161,16 +157,24 @@ impl KubeWatches {
 
     /// Reports changes of one Maintenance, for a client that also polls it.
     pub fn changes_of(&self, name: &str) -> RecordChanges {
-        let uri = format!("{RECORDS}?fieldSelector=metadata.name%3D{name}&watch=1&timeoutSeconds={RECORD_SECONDS}");
-        let events = stream::once(self.request(uri)).try_flatten();
+        let opening = self.request(&api::all::<Maintenance>(), Some(format!("metadata.name={name}")), RECORD_LIMIT);
+        let events = stream::once(opening).try_flatten();
         let changes = events.take_while(|event| std::future::ready(event.is_ok())).map(drop);
         RecordChanges(Box::pin(changes.chain(stream::pending())))
     }
 
-    fn request(&self, uri: String) -> BoxFuture<'static, Result<WatchEvents, String>> {
-        let client = self.0.clone();
+    fn request(
+        &self,
+        objects: &Request,
+        field_selector: Option<String>,
+        limit: Duration,
+    ) -> BoxFuture<'static, Result<WatchEvents, String>> {
+        let timeout = limit.as_secs().try_into().ok();
+        let parameters = WatchParams { field_selector, timeout, bookmarks: false, ..WatchParams::default() };
+        // With an empty resourceVersion, the watch starts with the most recent state.
+        let (client, request) = (self.0.clone(), objects.watch(&parameters, ""));
         Box::pin(async move {
-            let request = http::Request::get(uri).body(Body::empty()).map_err(|error| error.to_string())?;
+            let request = request.map_err(|error| error.to_string())?.map(Body::from);
             let response = client.send(request).await.map_err(|error| error.to_string())?;
             if !response.status().is_success() {
                 return Err(format!("HTTP {}", response.status()));
@@ -194,18 +198,17 @@ impl RecordChanges {
 
 impl Watches for KubeWatches {
     fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
-        let (path, separator) = match watched {
-            WatchTarget::Records => (RECORDS.to_owned(), '?'),
-            WatchTarget::ApiServers => (API_SERVERS.to_owned(), '&'),
-            WatchTarget::Node(name) => (format!("/api/v1/nodes?fieldSelector=metadata.name%3D{name}"), '&'),
-            WatchTarget::PodsOn(node) => (format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"), '&'),
-            WatchTarget::Budgets => (BUDGETS.to_owned(), '?'),
-            WatchTarget::DaemonSets => (DAEMON_SETS.to_owned(), '?'),
-            WatchTarget::SlicesIn(namespace) => {
-                (format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"), '?')
-            }
+        let slices_in = |namespace: &str| api::of_source(&EndpointSlice::SPEC, Some(namespace));
+        let (objects, field_selector) = match watched {
+            WatchTarget::Records => (api::all::<Maintenance>(), None),
+            WatchTarget::ApiServers => (slices_in("default"), Some("metadata.name=kubernetes".to_owned())),
+            WatchTarget::Node(name) => (api::all::<Node>(), Some(format!("metadata.name={name}"))),
+            WatchTarget::PodsOn(node) => (api::all::<Pod>(), Some(format!("spec.nodeName={node}"))),
+            WatchTarget::Budgets => (api::all::<PodDisruptionBudget>(), None),
+            WatchTarget::DaemonSets => (api::all::<DaemonSet>(), None),
+            WatchTarget::SlicesIn(namespace) => (slices_in(namespace), None),
         };
-        self.request(format!("{path}{separator}watch=1&timeoutSeconds={}", limit.as_secs()))
+        self.request(&objects, field_selector, limit)
     }
 }
 

@@ -4,43 +4,24 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::{BodyExt, Limited};
-use kube::client::Body;
+use kube::api::ListParams;
+use kube::core::{Resource, Status};
+use serde::Deserialize as _;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::WriteError;
-use crate::client::retry_throttled;
+use crate::client::api::{self, ApiRequest};
+use crate::client::{Exchange, send_with_retries};
+use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
 /// Timeout of a write. The Lease guard must be valid for longer than this when the write is sent.
 pub const WRITE_LIMIT: Duration = Duration::from_secs(8);
 /// Maximum response size. A Maintenance is limited to 64 KiB, and a Node is a few times that.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
-
-/// The media type of a body.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BodyFormat {
-    /// A complete object.
-    Json,
-    /// A merge patch (RFC 7386).
-    Merge,
-    /// A JSON patch (RFC 6902).
-    Patch,
-    /// A strategic merge patch, which merges lists by key.
-    Strategic,
-}
-
-impl BodyFormat {
-    /// Returns the value of `Content-Type`.
-    pub const fn media_type(self) -> &'static str {
-        match self {
-            Self::Json => "application/json",
-            Self::Merge => "application/merge-patch+json",
-            Self::Patch => "application/json-patch+json",
-            Self::Strategic => "application/strategic-merge-patch+json",
-        }
-    }
-}
+/// The headers of every request, unless it has its own.
+const HEADERS: [(&str, &str); 2] = [("accept", "application/json"), ("content-type", "application/json")];
 
 /// An uninterpreted API response.
 #[derive(Debug, Clone, PartialEq)]
@@ -51,7 +32,7 @@ pub struct Reply {
     pub retry_after_seconds: Option<i64>,
     /// The body, if it is JSON.
     pub document: Option<Arc<Value>>,
-    /// The first 200 characters of a body that is not a Status. A throttling API server responds in plain text.
+    /// The first 200 characters of the body. A throttling API server responds in plain text.
     pub text: String,
 }
 
@@ -63,61 +44,75 @@ impl Reply {
         Some(Duration::from_secs(reply.retry_after_seconds.unwrap_or_default().try_into().unwrap_or_default()))
     }
 
+    /// The body as a Status, which is empty if the body is something else.
+    pub(super) fn status(&self) -> Status {
+        self.document.as_deref().and_then(|document| Status::deserialize(document).ok()).unwrap_or_default()
+    }
+
+    /// The error of a response that is not a 2xx.
+    fn error(&self) -> Option<WriteError> {
+        (!(200..300).contains(&self.code)).then(|| {
+            WriteError::from_response(self.code, message_of(self.status()).unwrap_or_else(|| self.text.clone()))
+        })
+    }
+
     /// Returns the document of a 2xx response.
     ///
     /// # Errors
     /// For any other response. See [`WriteError::from_response`].
     pub fn into_document(self) -> Result<Arc<Value>, WriteError> {
-        let code = self.code;
-        if (200..300).contains(&code) {
-            return self.document.ok_or_else(|| WriteError::Server(format!("HTTP {code} without a JSON body")));
+        if let Some(error) = self.error() {
+            return Err(error);
         }
-        let message = self.document.as_deref().and_then(message_of);
-        Err(WriteError::from_response(code, message.unwrap_or(self.text)))
+        self.document.ok_or_else(|| WriteError::Server(format!("HTTP {} without a JSON body", self.code)))
     }
 }
 
-/// Exchanges JSON documents with the API server. Fenced writes and user requests are built on it. A kube client
-/// serializes the documents, and an in-memory fake uses them directly.
+/// Exchanges JSON documents with the API server. Fenced writes and user requests are built on it.
 pub trait Calls: Send + Sync {
     /// Sends a request and waits up to `limit` for a response with any status. A read is retried after a 429.
     /// Writes are never retried.
     ///
     /// # Errors
     /// [`WriteError::TimedOut`] or [`WriteError::Transport`] if there is no response.
-    fn exchange(
-        &self,
-        method: http::Method,
-        path: &str,
-        form: BodyFormat,
-        body: Option<Value>,
-        limit: Duration,
-    ) -> impl Future<Output = Result<Reply, WriteError>> + Send;
+    fn exchange(&self, request: ApiRequest, limit: Duration) -> impl Future<Output = Result<Reply, WriteError>> + Send;
 
     /// Sends a write and waits up to [`WRITE_LIMIT`] for the response.
     ///
     /// # Errors
     /// Unless the response is a 2xx with a document. See [`WriteError::from_response`].
-    fn call(
-        &self,
-        method: http::Method,
-        path: &str,
-        form: BodyFormat,
-        body: Value,
-    ) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
-        async move { self.exchange(method, path, form, Some(body), WRITE_LIMIT).await?.into_document() }
+    fn call(&self, request: ApiRequest) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
+        async move { self.exchange(request, WRITE_LIMIT).await?.into_document() }
     }
 
     /// Reads one object or one page of a list.
     ///
     /// # Errors
     /// As for [`Self::call`], converted by [`WriteError::for_read`].
-    fn read(&self, path: &str) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
-        async move {
-            let read = self.exchange(http::Method::GET, path, BodyFormat::Json, None, WRITE_LIMIT).await;
-            read.and_then(Reply::into_document).map_err(WriteError::for_read)
-        }
+    fn read(&self, request: ApiRequest) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
+        async move { self.call(request).await.map_err(WriteError::for_read) }
     }
+}
+
+/// Fails unless the Lease outlasts the timeout of a write.
+pub(super) fn check_lease(guard: &LeaseGuard) -> Result<(), WriteError> {
+    guard.check(WRITE_LIMIT).map(drop).map_err(|error| WriteError::NotLeading(error.to_string()))
+}
+
+/// Sends a write that only the leader may make.
+pub(super) async fn fenced(
+    calls: &impl Calls,
+    guard: &LeaseGuard,
+    request: ApiRequest,
+) -> Result<Arc<Value>, WriteError> {
+    check_lease(guard)?;
+    let (method, path) = (request.method().clone(), request.uri().clone());
+    let response = calls.call(request).await;
+    match &response {
+        Ok(_) => tracing::debug!(%method, %path, "write succeeded"),
+        Err(error) => tracing::debug!(%method, %path, category = error.category(), %error, "write failed"),
+    }
+    response
 }
 
 /// Implements [`Calls`] with a kube client, which must have retries disabled.
@@ -132,89 +127,71 @@ impl KubeCalls {
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self { client, clock }
     }
-}
 
-impl Calls for KubeCalls {
-    async fn exchange(
-        &self,
-        method: http::Method,
-        path: &str,
-        form: BodyFormat,
-        body: Option<Value>,
-        limit: Duration,
-    ) -> Result<Reply, WriteError> {
-        exchange(&self.client, &self.clock, (method, path), form, body.as_ref(), limit).await
+    pub(crate) const fn clock(&self) -> &Clock {
+        &self.clock
     }
 }
 
-/// Sends a request and waits up to [`WRITE_LIMIT`] for the response.
-///
-/// # Errors
-/// Unless the response is a 2xx with JSON.
-pub async fn send(
-    client: &kube::Client,
-    clock: &Clock,
-    method: http::Method,
-    path: &str,
-    form: BodyFormat,
-    body: Option<&Value>,
-) -> Result<Value, WriteError> {
-    let reply = exchange(client, clock, (method, path), form, body, WRITE_LIMIT).await?;
-    Ok(Arc::unwrap_or_clone(reply.into_document()?))
+impl Calls for KubeCalls {
+    async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
+        // Boxed, because this future is part of every caller's.
+        let exchange = Box::pin(send_with_retries(&self.client, &self.clock, Ok(request), &HEADERS, limit, BODY_LIMIT));
+        reply_of(exchange.await)
+    }
 }
 
-async fn exchange(
-    client: &kube::Client,
-    clock: &Clock,
-    (method, path): (http::Method, &str),
-    form: BodyFormat,
-    body: Option<&Value>,
-    limit: Duration,
-) -> Result<Reply, WriteError> {
-    let attempt = || exchange_once(client, (&method, path), form, body);
-    let attempts = async {
-        if method == http::Method::GET {
-            retry_throttled(clock, limit, attempt, Reply::read_delay).await
-        } else {
-            attempt().await
+fn reply_of(exchange: Exchange) -> Result<Reply, WriteError> {
+    match exchange {
+        Exchange::Complete { head, body, truncated: false } => {
+            let header = head.headers.get(http::header::RETRY_AFTER);
+            Ok(Reply {
+                code: head.status.as_u16(),
+                retry_after_seconds: header.and_then(|value| value.to_str().ok()?.parse().ok()),
+                document: serde_json::from_slice(&body).ok().map(Arc::new),
+                text: maint_core::text::shorten(&String::from_utf8_lossy(&body), 200),
+            })
         }
-    };
-    clock.timeout(limit, attempts).await.map_err(|elapsed| WriteError::TimedOut { limit: elapsed.limit })?
+        Exchange::Complete { .. } => Err(WriteError::Transport(format!("the body exceeds {} MiB", BODY_LIMIT >> 20))),
+        Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => Err(WriteError::Transport(failure.detail)),
+        Exchange::TimedOut(limit) => Err(WriteError::TimedOut { limit }),
+    }
 }
 
-async fn exchange_once(
-    client: &kube::Client,
-    (method, path): (&http::Method, &str),
-    form: BodyFormat,
-    body: Option<&Value>,
-) -> Result<Reply, WriteError> {
-    let request = http::Request::builder()
-        .method(method)
-        .uri(path)
-        .header(http::header::CONTENT_TYPE, form.media_type())
-        .header(http::header::ACCEPT, "application/json")
-        .body(body.map_or_else(Body::empty, |body| Body::from(body.to_string().into_bytes())))
-        .map_err(|error| WriteError::Invalid(error.to_string()))?;
-    let response = client.send(request).await.map_err(|error| WriteError::Transport(error.to_string()))?;
-    let code = response.status().as_u16();
-    let header = response.headers().get(http::header::RETRY_AFTER);
-    let retry_after_seconds = header.and_then(|value| value.to_str().ok()?.parse().ok());
-    let bytes = Limited::new(response.into_body(), BODY_LIMIT)
-        .collect()
-        .await
-        .map_err(|error| WriteError::Transport(error.to_string()))?
-        .to_bytes();
-    let document: Option<Value> = serde_json::from_slice(&bytes).ok();
-    let text = match &document {
-        Some(document) if message_of(document).is_some() => String::new(),
-        _ => maint_core::text::shorten(&String::from_utf8_lossy(&bytes), 200),
-    };
-    Ok(Reply { code, retry_after_seconds, document: document.map(Arc::new), text })
+/// Decodes the object that a write returned.
+pub(crate) fn decode<K: DeserializeOwned>(response: &Value) -> Result<K, WriteError> {
+    K::deserialize(response).map_err(|error| WriteError::Server(format!("invalid response: {error}")))
+}
+
+/// Lists a kind in the entire cluster, with an error message for each malformed object.
+/// Fails if a page cannot be read, or if there are more than `max_pages`.
+pub(crate) async fn list_all<K: Resource<DynamicType = ()> + DeserializeOwned>(
+    calls: &impl Calls,
+    mut parameters: ListParams,
+    max_pages: usize,
+) -> Result<(Vec<K>, Vec<String>), WriteError> {
+    let (kind, mut objects, mut malformed) = (K::kind(&()), Vec::new(), Vec::new());
+    for _ in 0..max_pages {
+        let page = calls.read(api::all::<K>().list(&parameters)?).await?;
+        let (items, token) = page_of(&page, &format!("{kind}List"))?;
+        for item in items {
+            let name = item.pointer("/metadata/name").and_then(Value::as_str).unwrap_or("without a name");
+            match K::deserialize(item) {
+                Ok(object) => objects.push(object),
+                Err(error) => malformed.push(format!("{kind} {name}: {error}")),
+            }
+        }
+        if token.is_empty() {
+            return Ok((objects, malformed));
+        }
+        parameters = parameters.continue_token(token);
+    }
+    Err(WriteError::Server(format!("the list of {kind}s does not end after {max_pages} pages")))
 }
 
 /// Returns the items of a list page and the continue token, which is empty on the last page.
 /// Fails if the page is not a list of this kind. A missing `items` field is an error, not an empty list.
-pub(crate) fn page_of<'p>(page: &'p Value, kind: &str) -> Result<(&'p [Value], &'p str), WriteError> {
+pub(super) fn page_of<'p>(page: &'p Value, kind: &str) -> Result<(&'p [Value], &'p str), WriteError> {
     let found = page.get("kind").and_then(Value::as_str).unwrap_or("no kind");
     if found != kind {
         return Err(WriteError::Server(format!("invalid response: expected {kind}, found {found}")));
@@ -224,20 +201,13 @@ pub(crate) fn page_of<'p>(page: &'p Value, kind: &str) -> Result<(&'p [Value], &
     Ok((items, page.pointer("/metadata/continue").and_then(Value::as_str).unwrap_or_default()))
 }
 
-/// Returns the name of an item that may be malformed.
-pub(crate) fn name_in(item: &Value) -> &str {
-    item.pointer("/metadata/name").and_then(Value::as_str).unwrap_or("without a name")
-}
-
 /// Returns the message of a Status. It appends the causes that name the budget which refused an eviction.
-pub fn message_of(status: &Value) -> Option<String> {
-    let message = status.get("message").and_then(Value::as_str)?;
-    let causes = status.pointer("/details/causes").and_then(Value::as_array).into_iter().flatten();
-    let budgets: Vec<&str> = causes
-        .filter(|cause| cause.get("reason").and_then(Value::as_str) == Some("DisruptionBudget"))
-        .filter_map(|cause| cause.get("message").and_then(Value::as_str))
-        .collect();
-    Some(if budgets.is_empty() { message.to_owned() } else { format!("{message} {}", budgets.join("; ")) })
+fn message_of(status: Status) -> Option<String> {
+    let message = Some(status.message).filter(|message| !message.is_empty())?;
+    let causes = status.details.into_iter().flat_map(|details| details.causes);
+    let budgets: Vec<String> =
+        causes.filter(|cause| cause.reason == "DisruptionBudget").map(|cause| cause.message).collect();
+    Some(if budgets.is_empty() { message } else { format!("{message} {}", budgets.join("; ")) })
 }
 
 #[cfg(test)]
@@ -270,7 +240,8 @@ mod tests {
                 }
             });
             let started = env.clock.instant();
-            let result = send(&client, &env.clock, method, "/records", BodyFormat::Json, None).await;
+            let request = http::Request::builder().method(method).uri("/records").body(Vec::new()).expect("a request");
+            let result = KubeCalls::new(client, env.clock.clone()).call(request).await;
             let took = env.clock.instant().duration_since(started).as_secs();
             assert_eq!((result.is_ok(), took), (succeeds, seconds), "{row}: {result:?}");
         }
@@ -308,7 +279,7 @@ mod tests {
             ("no message", json!({"details": {"causes": []}}), None),
         ];
         for (row, status, expected) in rows {
-            assert_eq!(message_of(&status).as_deref(), expected, "{row}");
+            assert_eq!(message_of(Status::deserialize(&status).expect("a Status")).as_deref(), expected, "{row}");
         }
     }
 }

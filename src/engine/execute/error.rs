@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::client::api::RequestError;
+
 /// Why a write failed or has an unknown result. Writes are not retried directly. The reconciler reads the cluster again
 /// and decides again.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -39,6 +41,12 @@ pub enum WriteError {
     /// Any other response.
     #[error("API server error: {0}")]
     Server(String),
+}
+
+impl From<RequestError> for WriteError {
+    fn from(error: RequestError) -> Self {
+        Self::Invalid(error.to_string())
+    }
 }
 
 impl WriteError {

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use http::Method;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::PostParams;
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
 use serde_json::{Value, json};
 
-use super::call::{BodyFormat, Calls, Reply, WRITE_LIMIT};
+use super::call::{Calls, Reply, check_lease, page_of};
 use super::{KubeFenced, WriteError};
+use crate::client::api::{self, ApiRequest};
 use crate::leader::LeaseGuard;
 
 /// Timeout of an eviction. A webhook may take 30s (`timeoutSeconds`), and the API server retries conflicting budget
@@ -40,12 +42,9 @@ impl<C: Calls> KubeFenced<C> {
         {
             return Ok(answer);
         }
-        guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
+        check_lease(guard)?;
         let Eviction { namespace, name, .. } = eviction;
-        // Use strict validation, because the server would otherwise drop an unknown key and its precondition.
-        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction?fieldValidation=Strict");
-        let reply =
-            self.calls.exchange(Method::POST, &path, BodyFormat::Json, Some(body(eviction)), EVICTION_LIMIT).await;
+        let reply = async { self.calls.exchange(request(eviction)?, EVICTION_LIMIT).await }.await;
         let answer = match &reply {
             Ok(reply) => classify_eviction(reply),
             Err(error) => EvictionResponse::Transient { message: error.to_string() },
@@ -62,9 +61,9 @@ impl<C: Calls> KubeFenced<C> {
     /// Reads the pod. Returns a result if there is nothing to evict or the read failed, and `None` to proceed.
     async fn precheck(&self, node: &str, eviction: &Eviction) -> Option<EvictionResponse> {
         let Eviction { namespace, name, .. } = eviction;
-        let path = format!("/api/v1/namespaces/{namespace}/pods?fieldSelector=metadata.name%3D{name}");
-        match self.calls.read(&path).await {
-            Ok(list) => match super::page_of(&list, "PodList") {
+        let read = async { self.calls.read(api::namespaced::<Pod>(namespace).list(&api::named(name))?).await };
+        match read.await {
+            Ok(list) => match page_of(&list, "PodList") {
                 Ok((pods, _)) => compare_with_plan(pods.first(), node, eviction),
                 Err(error) => Some(EvictionResponse::Transient { message: format!("not evicted: {error}") }),
             },
@@ -86,6 +85,14 @@ fn compare_with_plan(pod: Option<&Value>, node: &str, eviction: &Eviction) -> Op
     terminating.then_some(EvictionResponse::Accepted)
 }
 
+/// Builds the request. kube's `Request::evict` misspells `deleteOptions`, so the server would ignore the precondition.
+fn request(eviction: &Eviction) -> Result<ApiRequest, WriteError> {
+    let (pods, body) = (api::namespaced::<Pod>(&eviction.namespace), api::body(&body(eviction))?);
+    let request = pods.create_subresource("eviction", &eviction.name, &PostParams::default(), body)?;
+    // Use strict validation, because the server would otherwise drop an unknown key and its precondition.
+    Ok(api::with_parameter(request, "fieldValidation=Strict")?)
+}
+
 /// Builds a `policy/v1` Eviction. The grace period and the UID take effect only in `deleteOptions`.
 fn body(eviction: &Eviction) -> Value {
     let mut options = json!({"preconditions": {"uid": eviction.uid}});
@@ -101,27 +108,31 @@ fn body(eviction: &Eviction) -> Value {
 
 /// Classifies the response to an eviction.
 pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
-    let status = reply.document.as_deref();
-    let text = |pointer: &str| status.and_then(|status| status.pointer(pointer)).and_then(Value::as_str);
-    let message = || match text("/message").unwrap_or(&reply.text).trim() {
+    let status = reply.status();
+    let message = || match if status.message.is_empty() { &reply.text } else { &status.message }.trim() {
         "" => format!("HTTP {} without a message", reply.code),
         detail => detail.to_owned(),
     };
     if matches!(reply.code, 200 | 201) {
-        // The API server does not report failures with these codes. If it ever does, do not treat that as success.
-        return match text("/status") {
-            Some("Failure") => EvictionResponse::Unknown { message: format!("HTTP {}: {}", reply.code, message()) },
-            _ => EvictionResponse::Accepted,
+        // The API server does not report failures with these codes. If it ever does, do not treat that as success,
+        // even if the rest of the Status is malformed.
+        return if reply.document.as_ref().is_some_and(|document| document["status"] == "Failure") {
+            EvictionResponse::Unknown { message: format!("HTTP {}: {}", reply.code, message()) }
+        } else {
+            EvictionResponse::Accepted
         };
     }
-    if reply.code >= 400 && is_admission_denial(text("/message").unwrap_or_default()) {
+    if reply.code >= 400 && is_admission_denial(&status.message) {
         return EvictionResponse::WebhookDenied { message: message() };
     }
-    let in_details = status.and_then(|status| status.pointer("/details/retryAfterSeconds")).and_then(Value::as_i64);
+    let details = status.details.as_ref();
+    let cause = |reason: &str| Some(details?.causes.iter().find(|cause| cause.reason == reason)?.message.as_str());
+    let name = details.map(|details| details.name.clone()).filter(|name| !name.is_empty());
+    let in_details = details.map(|details| i64::from(details.retry_after_seconds)).filter(|seconds| *seconds > 0);
     let retry_after_seconds = reply.retry_after_seconds.or(in_details);
     match reply.code {
-        404 if text("/reason") == Some("NotFound") && text("/details/name").is_some() => EvictionResponse::Gone,
-        429 => match cause(status, "DisruptionBudget") {
+        404 if status.reason == "NotFound" && name.is_some() => EvictionResponse::Gone,
+        429 => match cause("DisruptionBudget") {
             Some(detail) => {
                 let detail = if detail.is_empty() { message() } else { detail.to_owned() };
                 EvictionResponse::RefusedByBudget { budget: budget_in(&detail), message: detail, retry_after_seconds }
@@ -129,11 +140,10 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
             None => EvictionResponse::Throttled { retry_after_seconds },
         },
         409 => EvictionResponse::UidConflict,
-        403 if cause(status, "NamespaceTerminating").is_some() => EvictionResponse::NamespaceTerminating,
+        403 if cause("NamespaceTerminating").is_some() => EvictionResponse::NamespaceTerminating,
         // The budget is in a state that allows no decrement (`checkAndDecrement`). This is not an RBAC error.
-        403 if text("/details/kind").is_some_and(|kind| kind.starts_with("poddisruptionbudget")) => {
-            let budget = text("/details/name").map(str::to_owned);
-            EvictionResponse::RefusedByBudget { budget, message: message(), retry_after_seconds }
+        403 if details.is_some_and(|details| details.kind.starts_with("poddisruptionbudget")) => {
+            EvictionResponse::RefusedByBudget { budget: name, message: message(), retry_after_seconds }
         }
         403 => EvictionResponse::Forbidden { message: message() },
         500 if message().contains("more than one PodDisruptionBudget") => {
@@ -144,13 +154,6 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
         401 | 500..=599 => EvictionResponse::Transient { message: format!("HTTP {}: {}", reply.code, message()) },
         code => EvictionResponse::Unknown { message: format!("HTTP {code}: {}", message()) },
     }
-}
-
-/// Returns the message of the first cause with this reason.
-fn cause<'s>(status: Option<&'s Value>, kind: &str) -> Option<&'s str> {
-    let causes = status?.pointer("/details/causes")?.as_array()?;
-    let found = causes.iter().find(|cause| cause.get("reason").and_then(Value::as_str) == Some(kind))?;
-    Some(found.get("message").and_then(Value::as_str).unwrap_or_default())
 }
 
 /// Whether admission denied the request. The message of a ValidatingAdmissionPolicy omits the word "the".

@@ -11,11 +11,6 @@ const SPARE_SECONDS: i64 = 30;
 /// How long a finished Job and its log are retained.
 const TTL_SECONDS: i64 = 86_400;
 
-/// The API path of the Jobs.
-pub(super) fn path() -> String {
-    format!("/apis/batch/v1/namespaces/{}/jobs", names::HOOKS)
-}
-
 /// The kubelet expands `$(NAME)` in commands and variables, and reduces `$$` to `$`.
 fn literal(text: &str) -> String {
     text.replace('$', "$$")

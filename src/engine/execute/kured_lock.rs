@@ -4,16 +4,25 @@
 //! annotation is absent. A merge patch with a resourceVersion would conflict with the DaemonSet's frequent status
 //! changes during a reboot.
 
+use http::header::{CONTENT_TYPE, HeaderValue};
+use k8s_openapi::api::apps::v1::DaemonSet;
+use kube::api::Patch;
 use maint_core::plan::SetLock;
 use serde_json::{Value, json};
 
-/// Path of the DaemonSet.
-pub(super) fn path(set: &SetLock) -> String {
-    format!("/apis/apps/v1/namespaces/{}/daemonsets/{}?fieldManager=maint", set.namespace, set.name)
+use crate::client::api::{self, ApiRequest, RequestError};
+
+/// Builds the request for this field manager.
+pub(crate) fn request(set: &SetLock, manager: &str) -> Result<ApiRequest, RequestError> {
+    let daemon_sets = api::namespaced::<DaemonSet>(&set.namespace);
+    let mut request = daemon_sets.patch(&set.name, &api::patch_as(manager), &Patch::Merge(patch(set)))?;
+    // `Patch::Json` needs an optional feature of kube, and differs only in this header.
+    request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json-patch+json"));
+    Ok(request)
 }
 
 /// Builds the JSON patch.
-pub(crate) fn patch(set: &SetLock) -> Value {
+fn patch(set: &SetLock) -> Value {
     // RFC 6901: `~` and `/` are escaped in a pointer.
     let key = set.key.replace('~', "~0").replace('/', "~1");
     let path = format!("/metadata/annotations/{key}");

@@ -1,22 +1,21 @@
 //! The leader's writes between runs: reports, verified boots, node conditions and the removal of expired runs.
 
-use std::sync::Arc;
-
 use futures_util::future::BoxFuture;
-use http::Method;
-use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
+use k8s_openapi::api::core::v1::Node;
+use kube::api::{ListParams, Patch};
+use kube::core::Request;
+use maint_core::api::names::FIELD_MANAGER;
+use maint_core::api::record::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
 use maint_core::facts::Metadata;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use maint_core::requests::TriggerMarks;
-use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{BodyFormat, Calls, KubeCalls, RECORDS, WRITE_LIMIT, WriteError, name_in, node, page_of};
+use super::{Calls, KubeCalls, WriteError, decode, fenced, list_all, node};
+use crate::client::api::{self, patch_as, post_as};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
-/// The API path of MaintenanceReports.
-pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 /// Page size of a list.
 const PAGE: u32 = 100;
 /// Maximum number of pages in one list.
@@ -102,52 +101,19 @@ impl<C> KubeReports<C> {
 }
 
 impl<C: Calls> KubeReports<C> {
-    async fn call(
-        &self,
-        guard: &LeaseGuard,
-        method: Method,
-        path: &str,
-        form: BodyFormat,
-        body: Value,
-    ) -> Result<Arc<Value>, WriteError> {
-        guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
-        self.calls.call(method, path, form, body).await
+    async fn patch_node(&self, guard: &LeaseGuard, name: &str, patch: Value) -> Result<(), WriteError> {
+        let request = api::all::<Node>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(patch))?;
+        fenced(&self.calls, guard, request).await.map(drop)
     }
 
-    async fn write(
-        &self,
-        guard: &LeaseGuard,
-        method: Method,
-        path: &str,
-        report: &MaintenanceReport,
-    ) -> Result<MaintenanceReport, WriteError> {
-        let body = serde_json::to_value(report).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        let response = self.call(guard, method, path, BodyFormat::Json, body).await?;
-        MaintenanceReport::deserialize(&*response)
-            .map_err(|error| WriteError::Server(format!("invalid response: {error}")))
+    async fn delete_from(&self, guard: &LeaseGuard, objects: Request, name: &str, uid: &str) -> Result<(), WriteError> {
+        fenced(&self.calls, guard, objects.delete(name, &api::if_uid(uid))?).await.map(drop)
     }
 
     /// Lists all reports, with an error message for each malformed one.
     /// Fails if the list failed.
     pub async fn all(&self) -> Result<(Vec<MaintenanceReport>, Vec<String>), WriteError> {
-        let (mut reports, mut malformed) = (Vec::new(), Vec::new());
-        let mut next = String::new();
-        for _ in 0..MAX_PAGES {
-            let path = format!("{REPORTS}?limit={PAGE}{next}");
-            let page = self.calls.read(&path).await?;
-            let (items, token) = page_of(&page, "MaintenanceReportList")?;
-            for item in items {
-                match MaintenanceReport::deserialize(item) {
-                    Ok(report) => reports.push(report),
-                    Err(error) => malformed.push(format!("MaintenanceReport {}: {error}", name_in(item))),
-                }
-            }
-            if token.is_empty() {
-                return Ok((reports, malformed));
-            }
-            next = format!("&continue={token}");
-        }
-        Err(WriteError::Server(format!("the list of MaintenanceReports does not end after {MAX_PAGES} pages")))
+        list_all(&self.calls, ListParams::default().limit(PAGE), MAX_PAGES).await
     }
 
     async fn list_valid(&self) -> Result<Vec<MaintenanceReport>, WriteError> {
@@ -170,8 +136,8 @@ impl<C: Calls> Reports for KubeReports<C> {
         report: &'a MaintenanceReport,
     ) -> BoxFuture<'a, Result<MaintenanceReport, WriteError>> {
         Box::pin(async move {
-            let path = format!("{REPORTS}?fieldManager=maint");
-            self.write(guard, Method::POST, &path, report).await
+            let request = api::all::<MaintenanceReport>().create(&post_as(FIELD_MANAGER), api::body(report)?)?;
+            decode(&*fenced(&self.calls, guard, request).await?)
         })
     }
 
@@ -183,10 +149,10 @@ impl<C: Calls> Reports for KubeReports<C> {
     ) -> BoxFuture<'a, Result<MaintenanceReport, WriteError>> {
         Box::pin(async move {
             let name = report.metadata.name.as_deref().unwrap_or_default();
-            let path = format!("{REPORTS}/{name}/status?fieldManager=maint");
-            let mut next = report.clone();
-            next.status = Some(status.clone());
-            self.write(guard, Method::PUT, &path, &next).await
+            let body = api::body(&MaintenanceReport { status: Some(status.clone()), ..report.clone() })?;
+            let request =
+                api::all::<MaintenanceReport>().replace_subresource("status", name, &post_as(FIELD_MANAGER), body)?;
+            decode(&*fenced(&self.calls, guard, request).await?)
         })
     }
 
@@ -195,11 +161,13 @@ impl<C: Calls> Reports for KubeReports<C> {
         guard: &'a LeaseGuard,
         report: &'a MaintenanceReport,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
-        Box::pin(async move {
-            let path = format!("{REPORTS}/{}", report.metadata.name.as_deref().unwrap_or_default());
-            let body = json!({"preconditions": {"uid": report.metadata.uid}});
-            self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await.map(drop)
-        })
+        let (name, uid) = (report.metadata.name.as_deref(), report.metadata.uid.as_deref());
+        Box::pin(self.delete_from(
+            guard,
+            api::all::<MaintenanceReport>(),
+            name.unwrap_or_default(),
+            uid.unwrap_or_default(),
+        ))
     }
 
     fn mark_verified<'a>(
@@ -207,11 +175,8 @@ impl<C: Calls> Reports for KubeReports<C> {
         guard: &'a LeaseGuard,
         verification: &'a VerifiedBoot,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
-        Box::pin(async move {
-            let path = format!("/api/v1/nodes/{}?fieldManager=maint", verification.node);
-            let body = node::verified_patch(&verification.resource_version, &verification.boot_id, verification.at);
-            self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
-        })
+        let patch = node::verified_patch(&verification.resource_version, &verification.boot_id, verification.at);
+        Box::pin(self.patch_node(guard, &verification.node, patch))
     }
 
     fn mark_triggers<'a>(
@@ -219,10 +184,7 @@ impl<C: Calls> Reports for KubeReports<C> {
         guard: &'a LeaseGuard,
         marks: &'a TriggerMarks,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
-        Box::pin(async move {
-            let path = format!("/api/v1/nodes/{}?fieldManager=maint", marks.node);
-            self.call(guard, Method::PATCH, &path, BodyFormat::Merge, node::triggers_patch(marks)).await.map(drop)
-        })
+        Box::pin(self.patch_node(guard, &marks.node, node::triggers_patch(marks)))
     }
 
     fn set_conditions<'a>(
@@ -231,17 +193,14 @@ impl<C: Calls> Reports for KubeReports<C> {
         change: &'a ConditionChange,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
-            let path = format!("/api/v1/nodes/{}/status?fieldManager=maint", change.node);
-            self.call(guard, Method::PATCH, &path, BodyFormat::Strategic, node::conditions_patch(change))
-                .await
-                .map(drop)
+            let patch = Patch::Strategic(node::conditions_patch(change));
+            let request =
+                api::all::<Node>().patch_subresource("status", &change.node, &patch_as(FIELD_MANAGER), &patch)?;
+            fenced(&self.calls, guard, request).await.map(drop)
         })
     }
 
     fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>> {
-        Box::pin(async move {
-            let (path, body) = (format!("{RECORDS}/{}", run.name), json!({"preconditions": {"uid": run.uid}}));
-            self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await.map(drop)
-        })
+        Box::pin(self.delete_from(guard, api::all::<Maintenance>(), &run.name, &run.uid))
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
-use kube::api::PostParams;
 use kube::{Api, Client};
 use maint_core::api::names;
 use maint_core::election::{LeaseRecord, LeaseResponse, ObservedLease, Term, Version};
 
 use super::store::LeaseStore;
+use crate::client::api::post_as;
 
 /// Builds a new client for one API endpoint: the Service or an individual API server.
 pub type ClientSource = Box<dyn Fn() -> Result<Client, String> + Send + Sync>;
@@ -85,12 +85,14 @@ impl LeaseStore for KubernetesLease {
 
     async fn create(&self, record: LeaseRecord) -> LeaseResponse {
         match self.api() {
-            Ok(api) => match api.create(&parameters(), &lease_of(&self.namespace, &record, None)).await {
-                Ok(lease) => self.observe(lease),
-                Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
-                // This includes a 404, which means that the namespace is missing.
-                Err(error) => failed(&error.to_string()),
-            },
+            Ok(api) => {
+                match api.create(&post_as(names::FIELD_MANAGER), &lease_of(&self.namespace, &record, None)).await {
+                    Ok(lease) => self.observe(lease),
+                    Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
+                    // This includes a 404, which means that the namespace is missing.
+                    Err(error) => failed(&error.to_string()),
+                }
+            }
             Err(why) => failed(&why),
         }
     }
@@ -99,7 +101,7 @@ impl LeaseStore for KubernetesLease {
         let previous = self.lock().metadata.clone();
         let lease = lease_of(&self.namespace, &record, Some((version, previous)));
         match self.api() {
-            Ok(api) => match api.replace(names::LEASE, &parameters(), &lease).await {
+            Ok(api) => match api.replace(names::LEASE, &post_as(names::FIELD_MANAGER), &lease).await {
                 Ok(lease) => self.observe(lease),
                 Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
                 Err(kube::Error::Api(status)) if status.code == 404 && status.reason == "NotFound" => {
@@ -120,10 +122,6 @@ impl LeaseStore for KubernetesLease {
 
 fn failed(why: &str) -> LeaseResponse {
     LeaseResponse::Failed(why.to_owned())
-}
-
-fn parameters() -> PostParams {
-    PostParams { field_manager: Some(names::FIELD_MANAGER.to_owned()), ..PostParams::default() }
 }
 
 /// Builds the Lease for a write. With `replaced`, it targets exactly that version and preserves its metadata.

@@ -7,7 +7,7 @@ use maint_core::matrix::classify::{self, ProbeResult};
 use maint_core::matrix::{ApiServer, Readiness};
 
 use super::expected::{ExpectedServer, Origin};
-use crate::client::{ClientError, FALLBACK_SERVER_NAME, get};
+use crate::client::{ClientError, FALLBACK_SERVER_NAME, api, send};
 use crate::ports::{ProbeReply, ProbeRequest, Probes, Servers};
 use crate::runtime::Clock;
 
@@ -99,5 +99,5 @@ fn no_client(error: &ClientError) -> Readiness {
 
 /// Queries the `/readyz` endpoint of an API server.
 pub(crate) async fn readyz(client: &kube::Client, clock: &Clock) -> ProbeReply {
-    get(client, clock, "/readyz?verbose", &[], READYZ_LIMIT, READYZ_BYTES).await.into()
+    send(client, clock, api::get("/readyz?verbose"), &[], READYZ_LIMIT, READYZ_BYTES).await.into()
 }

@@ -9,10 +9,10 @@ use maint_core::facts::custom::{self, AnyObject, CustomResult, CustomResults, MA
 use maint_core::facts::{FailureKind, Item, Listed, Node, Observation, Source as _};
 use tokio::sync::Semaphore;
 
-use super::reader::escape;
 use super::{Observer, list};
 use crate::cel;
 use crate::client::Fetch;
+use crate::client::api::escape;
 use crate::ports::{PageRequest, Reader, Servers, Wanted};
 
 type Failure = (FailureKind, String);

@@ -2,17 +2,17 @@
 //! its error type cannot distinguish a missing kind from an invalid response.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::time::Duration;
 
+use kube::api::ListParams;
 use maint_core::facts::{Item, Malformed, Source, SourceSpec};
 use maint_core::matrix::classify::one_line;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::client::{Exchange, FailureClass, get, retry_after};
+use crate::client::api::{self, ApiRequest, RequestError};
+use crate::client::{Exchange, FailureClass, retry_after, send};
 use crate::ports::{Page, PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
@@ -46,7 +46,7 @@ impl KubeReader {
 impl Reader for KubeReader {
     async fn api_groups(&self) -> Option<BTreeSet<String>> {
         let accept = [("accept", "application/json")];
-        match get(&self.client, &self.clock, "/apis", &accept, PAGE_LIMIT, PAGE_BYTES).await {
+        match send(&self.client, &self.clock, api::get("/apis"), &accept, PAGE_LIMIT, PAGE_BYTES).await {
             Exchange::Complete { head, body, truncated: false, .. } if head.status == 200 => {
                 let list: GroupList = serde_json::from_slice(&body).ok()?;
                 Some(list.groups.into_iter().map(|group| group.name).collect())
@@ -57,7 +57,7 @@ impl Reader for KubeReader {
 
     async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
         let accept = [("accept", "application/json")];
-        match get(&self.client, &self.clock, &path(request), &accept, PAGE_LIMIT, PAGE_BYTES).await {
+        match send(&self.client, &self.clock, list_request(request), &accept, PAGE_LIMIT, PAGE_BYTES).await {
             Exchange::Complete { truncated: true, .. } => {
                 Err(ReadError::Server(format!("a page exceeds {} MiB", PAGE_BYTES / 1024 / 1024)))
             }
@@ -78,33 +78,15 @@ impl Reader for KubeReader {
     }
 }
 
-/// Builds the path and query. It omits `resourceVersion`, so the server returns the most recent state instead of a
-/// cached one.
-fn path(request: &PageRequest<'_>) -> String {
-    let SourceSpec { group, version, resource, label_selector, .. } = *request.spec;
-    let mut path = if group.is_empty() { format!("/api/{version}") } else { format!("/apis/{group}/{version}") };
-    if let Some(namespace) = request.namespace {
-        path.push_str("/namespaces/");
-        path.push_str(&escape(namespace));
-    }
-    // Writing to a String cannot fail.
-    let _ = write!(path, "/{resource}?limit={}", request.limit);
-    if let Some(selector) = request.label_selector.or(label_selector) {
-        let _ = write!(path, "&labelSelector={}", escape(selector));
-    }
-    if let Some(selector) = request.field_selector {
-        let _ = write!(path, "&fieldSelector={}", escape(selector));
-    }
-    if let Some(token) = request.continue_token {
-        let _ = write!(path, "&continue={}", escape(token));
-    }
-    path
-}
-
-/// Percent-encodes all but the unreserved characters (RFC 3986).
-pub(super) fn escape(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
+/// Builds the request. It omits `resourceVersion`, so the server returns the most recent state instead of a cached one.
+fn list_request(request: &PageRequest<'_>) -> Result<ApiRequest, RequestError> {
+    api::of_source(request.spec, request.namespace).list(&ListParams {
+        label_selector: request.label_selector.or(request.spec.label_selector).map(str::to_owned),
+        field_selector: request.field_selector.map(str::to_owned),
+        continue_token: request.continue_token.map(str::to_owned),
+        limit: Some(request.limit),
+        ..ListParams::default()
+    })
 }
 
 #[derive(Deserialize)]

@@ -7,18 +7,20 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http::StatusCode;
 use http::header::{AUTHORIZATION, HeaderValue};
-use http::{Method, StatusCode};
+use k8s_openapi::api::core::v1::ServiceAccount;
+use kube::api::PostParams;
 use kube::client::Body;
 use maint_core::matrix::classify::one_line;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tower::BoxError;
 
-use crate::client::{Access, ClientError, NoToken};
-use crate::execute::{BodyFormat, send};
+use crate::client::{Access, ClientError, NoToken, api};
+use crate::execute::{Calls as _, KubeCalls, WriteError};
 use crate::ports::Servers;
-use crate::runtime::{Clock, Instant};
+use crate::runtime::{Instant, TimedOut};
 
 /// The requested token lifetime in seconds. This is the minimum that an authentication.k8s.io/v1 TokenRequest allows.
 const LIFETIME_SECONDS: u64 = 600;
@@ -50,14 +52,14 @@ pub struct ProbeServers {
 }
 
 impl ProbeServers {
-    /// Uses the credentials that `identity` selects. Tokens are requested on demand through `client`, in `namespace`.
-    pub fn new(access: &Access, identity: &ProbeIdentity, client: kube::Client, clock: Clock, namespace: &str) -> Self {
+    /// Uses the credentials that `identity` selects. Tokens are requested on demand through `calls`, in `namespace`.
+    pub fn new(access: &Access, identity: &ProbeIdentity, calls: KubeCalls, namespace: &str) -> Self {
         match identity {
             ProbeIdentity::Own => access.clone().into(),
             ProbeIdentity::TokenFile(path) => access.with_token_file(path).into(),
             ProbeIdentity::Account(account) => Self {
                 access: access.anonymous(),
-                account: Some(Arc::new(AccountToken::new(client, clock, namespace, account))),
+                account: Some(Arc::new(AccountToken::new(calls, namespace, account))),
             },
         }
     }
@@ -106,10 +108,9 @@ fn with_token(client: kube::Client, token: &Arc<AccountToken>) -> kube::Client {
 
 /// A service account token that is requested on demand.
 struct AccountToken {
-    client: kube::Client,
-    clock: Clock,
+    calls: KubeCalls,
+    namespace: String,
     account: String,
-    path: String,
     /// Locked during a request, so that concurrent probes share one TokenRequest.
     cache: Mutex<TokenCache>,
 }
@@ -140,16 +141,15 @@ impl std::fmt::Debug for AccountToken {
 }
 
 impl AccountToken {
-    fn new(client: kube::Client, clock: Clock, namespace: &str, account: &str) -> Self {
-        let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
-        Self { client, clock, account: format!("{namespace}/{account}"), path, cache: Mutex::default() }
+    fn new(calls: KubeCalls, namespace: &str, account: &str) -> Self {
+        Self { calls, namespace: namespace.to_owned(), account: account.to_owned(), cache: Mutex::default() }
     }
 
     /// Returns the `Bearer` header. The token is renewed after half of its lifetime. If renewal fails, the old token is
     /// used until it expires.
     async fn bearer(&self) -> Result<HeaderValue, NoToken> {
         let mut cache = self.cache.lock().await;
-        let now = self.clock.instant();
+        let now = self.calls.clock().instant();
         if let Some(token) = cache.token.as_ref().filter(|token| token.is_younger_than(token.lifetime / 2, now)) {
             return Ok(token.bearer.clone());
         }
@@ -161,7 +161,7 @@ impl AccountToken {
                     *cache = TokenCache { token: Some(token), failed: None };
                     return Ok(bearer);
                 }
-                Err(error) => cache.failed = Some((error, self.clock.instant())),
+                Err(error) => cache.failed = Some((error, self.calls.clock().instant())),
             }
         }
         let usable = |token: &&Token| token.is_younger_than(token.lifetime.saturating_sub(EXPIRY_MARGIN), now);
@@ -175,7 +175,7 @@ impl AccountToken {
     /// Drops a token that an API server rejected, unless it is so new that renewing it would not help.
     async fn invalidate(&self, bearer: &HeaderValue) {
         let mut cache = self.cache.lock().await;
-        let now = self.clock.instant();
+        let now = self.calls.clock().instant();
         if cache
             .token
             .as_ref()
@@ -185,16 +185,21 @@ impl AccountToken {
         }
     }
 
-    async fn request_token(&self, now: Instant) -> Result<Token, NoToken> {
-        let body = json!({
+    async fn post_token_request(&self) -> Result<Arc<Value>, WriteError> {
+        let body = api::body(&json!({
             "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
             "spec": {"expirationSeconds": LIFETIME_SECONDS},
-        });
-        let request = send(&self.client, &self.clock, Method::POST, &self.path, BodyFormat::Json, Some(&body));
-        let response = match self.clock.timeout(REQUEST_TIMEOUT, request).await {
-            Ok(response) => response.map_err(|error| self.no_token(&error.to_string()))?,
-            Err(timeout) => return Err(self.no_token(&timeout.to_string())),
-        };
+        }))?;
+        let accounts = api::namespaced::<ServiceAccount>(&self.namespace);
+        let request = accounts.create_subresource("token", &self.account, &PostParams::default(), body)?;
+        self.calls.exchange(request, REQUEST_TIMEOUT).await?.into_document()
+    }
+
+    async fn request_token(&self, now: Instant) -> Result<Token, NoToken> {
+        let response = self.post_token_request().await.map_err(|error| match error {
+            WriteError::TimedOut { limit } => self.no_token(&TimedOut { limit }.to_string()),
+            error => self.no_token(&error.to_string()),
+        })?;
         let token = response.pointer("/status/token").and_then(Value::as_str).filter(|token| !token.is_empty());
         let token = token.ok_or_else(|| self.no_token("the response has no status.token"))?;
         let mut bearer = HeaderValue::try_from(format!("Bearer {token}"))
@@ -206,7 +211,7 @@ impl AccountToken {
     }
 
     fn no_token(&self, why: &str) -> NoToken {
-        NoToken { account: self.account.clone(), why: one_line(why) }
+        NoToken { account: format!("{}/{}", self.namespace, self.account), why: one_line(why) }
     }
 }
 

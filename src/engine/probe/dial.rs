@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::api::LogParams;
 use maint_core::facts::log_pod::Log;
 use maint_core::matrix::classify::ProbeResult;
 
-use crate::client::{Exchange, FailureClass, get};
+use crate::client::{Exchange, FailureClass, api, send};
 use crate::observe::{READYZ_LIMIT, readyz};
 use crate::ports::{ProbeReply, ProbeRequest, Probes};
 use crate::runtime::Clock;
@@ -65,9 +67,15 @@ async fn pod_log(client: &kube::Client, clock: &Clock, log: Log<'_>) -> ProbeRep
     if let Some(refusal) = [namespace, pod, container].into_iter().find_map(reject_invalid_name) {
         return refusal;
     }
-    let query = format!("container={container}&tailLines=1&limitBytes=1&insecureSkipTLSVerifyBackend=true");
-    let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/log?{query}");
-    get(client, clock, &path, &[], PROBE_TIMEOUT, BODY_BYTES).await.into()
+    let one_byte = LogParams {
+        container: Some(container.into()),
+        tail_lines: Some(1),
+        limit_bytes: Some(1),
+        ..LogParams::default()
+    };
+    let request = api::namespaced::<Pod>(namespace).logs(pod, &one_byte);
+    let request = request.and_then(|request| api::with_parameter(request, "insecureSkipTLSVerifyBackend=true"));
+    send(client, clock, request, &[], PROBE_TIMEOUT, BODY_BYTES).await.into()
 }
 
 /// Returns a `NotSent` result if `name` is not safe to use in a URL path.
@@ -86,8 +94,8 @@ async fn get_via_proxy(
     if let Some(refusal) = reject_invalid_name(node) {
         return refusal;
     }
-    let path = format!("/api/v1/nodes/{node}/proxy/{path}");
-    get(client, clock, &path, headers, PROBE_TIMEOUT, BODY_BYTES).await.into()
+    let request = api::all::<Node>().get_subresource(&format!("proxy/{path}"), node);
+    send(client, clock, request, headers, PROBE_TIMEOUT, BODY_BYTES).await.into()
 }
 
 /// Node and pod names are DNS subdomains (RFC 1123). Nothing else is allowed in a URL path.

@@ -1,6 +1,8 @@
 //! Checks whether the service could create a pod, without creating it.
 
-use http::Method;
+use k8s_openapi::api::authorization::v1::SubjectAccessReview;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::{ListParams, PostParams};
 use maint_core::api::names::LABEL_OWN_PODS;
 use maint_core::config::Settings;
 use maint_core::doctor::DryRun;
@@ -8,7 +10,8 @@ use maint_core::plan::Preflight;
 use serde_json::{Value, json};
 
 use super::Requests;
-use crate::execute::{BodyFormat, Calls, WriteError, preflight_pod};
+use crate::client::api;
+use crate::execute::{Calls, WriteError, preflight_pod};
 use crate::serve::own_image::image_of;
 
 /// Text in the API server's message that distinguishes an RBAC denial from an admission denial.
@@ -33,9 +36,9 @@ impl<C: Calls> Requests<C> {
         settings.image.get_or_insert_with(|| image_of(&service_pod).unwrap_or("maint").to_owned());
         let is_about_service =
             |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
-        let path = format!("/api/v1/namespaces/{namespace}/pods?dryRun=All");
-        let manifest = preflight_pod::manifest(&settings, pod, "maint-doctor", node);
-        if let Err(error) = self.call(Method::POST, &path, BodyFormat::Json, json!(manifest)).await {
+        let manifest = api::body(&preflight_pod::manifest(&settings, pod, "maint-doctor", node))?;
+        let dry_run = PostParams { dry_run: true, field_manager: None };
+        if let Err(error) = self.calls.call(api::namespaced::<Pod>(namespace).create(&dry_run, manifest)?).await {
             let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
             return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
         }
@@ -51,19 +54,18 @@ impl<C: Calls> Requests<C> {
 
     /// A pod of the service, or null if the service does not run in the cluster.
     pub(super) async fn service_pod(&self) -> Result<Value, WriteError> {
-        let (namespace, (label, value)) = (&self.namespace, LABEL_OWN_PODS);
-        let pods =
-            self.calls.read(&format!("/api/v1/namespaces/{namespace}/pods?labelSelector={label}%3D{value}")).await?;
-        Ok(pods["items"][0].clone())
+        let (label, value) = LABEL_OWN_PODS;
+        let request =
+            api::namespaced::<Pod>(&self.namespace).list(&ListParams::default().labels(&format!("{label}={value}")))?;
+        Ok(self.calls.read(request).await?["items"][0].clone())
     }
 
     async fn may_create_pods(&self, user: &str, namespace: &str) -> Result<bool, WriteError> {
-        let review = json!({"spec": {
+        let spec = json!({
             "user": user,
             "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{}", self.namespace)],
             "resourceAttributes": {"namespace": namespace, "verb": "create", "resource": "pods"},
-        }});
-        let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-        Ok(self.call(Method::POST, path, BodyFormat::Json, review).await?["status"]["allowed"] == true)
+        });
+        self.review(api::all::<SubjectAccessReview>(), spec).await
     }
 }

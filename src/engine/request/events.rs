@@ -3,16 +3,17 @@
 //! The standard recorders aggregate by reason and keep only the first note. Here the Event name identifies duplicates,
 //! and the caller counts the series.
 
-use http::Method;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::events::v1::{Event, EventSeries};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
-use maint_core::api::names;
+use kube::api::Patch;
+use maint_core::api::names::{self, FIELD_MANAGER};
 use maint_core::report::events::{EventNote, Subject};
 use serde_json::{Value, json};
 
 use super::Requests;
-use crate::execute::{BodyFormat, Calls, WriteError};
+use crate::client::api::{self, patch_as, post_as};
+use crate::execute::{Calls, WriteError};
 
 /// The maximum length of `reportingInstance` (ReportingInstanceLengthLimit in Kubernetes).
 const MAX_INSTANCE: usize = 128;
@@ -23,17 +24,17 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// See [`WriteError`].
     pub async fn post_event(&self, note: &EventNote, instance: &str) -> Result<(), WriteError> {
-        let base = format!("/apis/events.k8s.io/v1/namespaces/{}/events", note.namespace());
+        let events = api::namespaced::<Event>(note.namespace());
         if let Some(series) = series(note, self.clock.now()) {
-            let path = format!("{base}/{}?fieldManager=maint", note.name);
-            match self.call(Method::PATCH, &path, BodyFormat::Merge, json!({"series": series})).await {
+            let patch = Patch::Merge(json!({"series": series}));
+            match self.calls.call(events.patch(&note.name, &patch_as(FIELD_MANAGER), &patch)?).await {
                 // Events expire after about an hour. Create it again.
                 Err(WriteError::NotFound(_)) => {}
                 other => return other.map(drop),
             }
         }
-        let path = format!("{base}?fieldManager=maint");
-        match self.call(Method::POST, &path, BodyFormat::Json, body(note, instance, self.clock.now())).await {
+        let body = api::body(&body(note, instance, self.clock.now()))?;
+        match self.calls.call(events.create(&post_as(FIELD_MANAGER), body)?).await {
             Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
             Err(error) => Err(error),
         }

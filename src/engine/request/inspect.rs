@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use http::Method;
+use k8s_openapi::api::authorization::v1::{SelfSubjectAccessReview, SubjectAccessReview};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::api::{GetParams, PostParams};
+use kube::core::Request;
 use maint_core::api::{crds, names};
 use maint_core::doctor::Access;
 use maint_core::facts::{FailureKind, Observation};
@@ -11,26 +14,26 @@ use maint_core::rbac::Account;
 use serde_json::{Value, json};
 
 use super::Requests;
-use crate::execute::{BodyFormat, Calls, WriteError};
+use crate::client::api;
+use crate::execute::{Calls, WriteError};
 
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-const REVIEWS: &str = "/apis/authorization.k8s.io/v1";
 /// The most access reviews in flight.
 const PARALLEL_REVIEWS: usize = 8;
 
 impl<C: Calls> Requests<C> {
     /// The API server's version, such as `v1.33.4+k3s1`.
     pub async fn kubernetes_version(&self) -> Observation<String> {
-        let version = self.calls.read("/version").await;
+        let version = async { self.calls.read(api::get("/version")?).await }.await;
         self.observation(version.map(|version| version["gitVersion"].as_str().unwrap_or_default().to_owned()))
     }
 
     /// The installed definitions of maint's resources.
     pub async fn installed_crds(&self) -> Observation<Vec<Value>> {
-        let mut installed = Vec::new();
+        let (definitions, mut installed) = (api::all::<CustomResourceDefinition>(), Vec::new());
         for crd in crds().unwrap_or_default() {
             let name = crd["metadata"]["name"].as_str().unwrap_or_default();
-            match self.calls.read(&format!("{DEFINITIONS}/{name}")).await {
+            let read = async { self.calls.read(definitions.get(name, &GetParams::default())?).await };
+            match read.await {
                 Ok(found) => installed.push(Value::clone(&found)),
                 Err(error) => return self.observation(Err(error)),
             }
@@ -79,20 +82,19 @@ impl<C: Calls> Requests<C> {
             "verb": access.verb, "group": access.group, "resource": resource, "subresource": subresource,
             "namespace": access.namespace, "name": access.name,
         }});
-        let mut kind = "selfsubjectaccessreviews";
-        if let Some(service) = service {
-            let namespace = &self.namespace;
-            let probe = format!("system:serviceaccount:{namespace}:{}", names::PROBE_ACCOUNT);
-            spec["user"] = json!(if access.account == Some(Account::Probe) { probe.as_str() } else { service });
-            spec["groups"] = json!([
-                "system:authenticated",
-                "system:serviceaccounts",
-                format!("system:serviceaccounts:{namespace}")
-            ]);
-            kind = "subjectaccessreviews";
-        }
+        let Some(service) = service else { return self.review(api::all::<SelfSubjectAccessReview>(), spec).await };
+        let namespace = &self.namespace;
+        let probe = format!("system:serviceaccount:{namespace}:{}", names::PROBE_ACCOUNT);
+        spec["user"] = json!(if access.account == Some(Account::Probe) { probe.as_str() } else { service });
+        spec["groups"] =
+            json!(["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")]);
+        self.review(api::all::<SubjectAccessReview>(), spec).await
+    }
+
+    /// Creates an access review, and returns whether the access is allowed.
+    pub(super) async fn review(&self, reviews: Request, spec: Value) -> Result<bool, WriteError> {
         let review =
-            self.call(Method::POST, &format!("{REVIEWS}/{kind}"), BodyFormat::Json, json!({"spec": spec})).await?;
+            self.calls.call(reviews.create(&PostParams::default(), api::body(&json!({"spec": spec}))?)?).await?;
         Ok(review["status"]["allowed"] == true)
     }
 

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::SourceId;
+use maint_core::api::record::Maintenance;
 use maint_core::config::Settings;
 
 use super::{ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, routes};
 use super::{own_image, ticks};
-use crate::client::{Access, AccessOptions, ClientError, Failover};
+use crate::client::{Access, AccessOptions, ClientError, Failover, api};
 use crate::controller::{KubeRecords, KubeWatches, Ports};
-use crate::execute::{KubeCalls, KubeFenced, KubeReports, RECORDS};
+use crate::execute::{KubeCalls, KubeFenced, KubeReports};
 use crate::leader::{ClientSource, ElectionError, KubernetesLease};
 use crate::notify::{EventPoster, receivers};
 use crate::observe::{KubeReader, Observer, expected};
@@ -68,7 +69,7 @@ pub enum ServeError {
         why: String,
     },
     /// The CRDs are not installed.
-    #[error("the resource {RECORDS} is not installed\n  hint: maint crds | kubectl apply -f -")]
+    #[error("the resource {} is not installed\n  hint: maint crds | kubectl apply -f -", api::all::<Maintenance>().url_path)]
     NoCrds,
 }
 
@@ -100,7 +101,8 @@ pub async fn serve(
     };
     let call = Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
     let clock = env.clock.clone();
-    let probes = ProbeServers::new(&access, &options.access.probe, call.clone(), clock.clone(), &settings.namespace);
+    let calls = KubeCalls::new(call.clone(), clock.clone());
+    let probes = ProbeServers::new(&access, &options.access.probe, calls.clone(), &settings.namespace);
     let sources = endpoints.into_iter().map(|endpoint| source_of(access.clone(), endpoint)).collect();
     let replica = Replica {
         env: env.clone(),

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
 use super::ServeError;
+use crate::client::api;
 use crate::execute::Calls;
 use crate::runtime::Clock;
 
@@ -20,12 +22,12 @@ pub(crate) fn image_of(pod: &Value) -> Option<&str> {
 
 /// Reads the image of a pod. It lists the pod, because the service has no permission to get one.
 pub(super) async fn read(calls: &impl Calls, clock: &Clock, namespace: &str, pod: &str) -> Result<String, ServeError> {
-    let path = format!("/api/v1/namespaces/{namespace}/pods?fieldSelector=metadata.name%3D{pod}");
-    let mut listed = calls.read(&path).await;
+    let list = || async { calls.read(api::namespaced::<Pod>(namespace).list(&api::named(pod))?).await };
+    let mut listed = list().await;
     for _ in 1..ATTEMPTS {
         if listed.is_err() {
             clock.sleep(RETRY).await;
-            listed = calls.read(&path).await;
+            listed = list().await;
         }
     }
     let failed = |why: String| ServeError::OwnImage { pod: format!("{namespace}/{pod}"), why };
@@ -56,7 +58,7 @@ mod tests {
         for (errors, items, expected) in rows {
             let requests = AtomicU32::new(0);
             let client = testing::client(move |request| {
-                assert_eq!(request.uri(), "/api/v1/namespaces/ops/pods?fieldSelector=metadata.name%3Dmaint-a");
+                assert_eq!(request.uri(), "/api/v1/namespaces/ops/pods?&fieldSelector=metadata.name%3Dmaint-a");
                 if requests.fetch_add(1, Ordering::Relaxed) < errors {
                     testing::status(503, "ServiceUnavailable", "starting")
                 } else {

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use kube::api::Patch;
 use maint_core::api::record::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Time, Trigger};
-use maint_engine::execute::{BodyFormat, Calls as _, WriteError};
+use maint_core::facts::{Node, Source as _};
+use maint_engine::client::api;
+use maint_engine::execute::{Calls as _, WriteError};
 use maint_engine::request::{Field, Requests};
 use maint_engine::runtime::Clock;
 use serde_json::{Value, json};
@@ -102,9 +105,10 @@ impl<'a> Person<'a> {
 
     /// Acts like `kubectl cordon` or `kubectl uncordon`. Changes nothing if the node is already in that state.
     pub async fn set_cordon(&self, node: &str, on: bool) {
-        let path = format!("/api/v1/nodes/{node}?fieldManager=kubectl-cordon");
-        let body = json!({"spec": {"unschedulable": on.then_some(true)}});
-        while self.calls.call(http::Method::PATCH, &path, BodyFormat::Merge, body.clone()).await.is_err() {
+        let (nodes, kubectl) = (api::of_source(&Node::SPEC, None), api::patch_as("kubectl-cordon"));
+        let patch = Patch::Merge(json!({"spec": {"unschedulable": on.then_some(true)}}));
+        let Ok(request) = nodes.patch(node, &kubectl, &patch) else { return };
+        while self.calls.call(request.clone()).await.is_err() {
             sleep(Duration::from_secs(1)).await;
         }
     }
@@ -121,7 +125,8 @@ impl<'a> Person<'a> {
 
     /// Tries `kubectl delete` on a path once. Returns whether it succeeded.
     pub async fn delete(&self, path: &str) -> bool {
-        self.calls.call(http::Method::DELETE, path, BodyFormat::Json, json!({})).await.is_ok()
+        let Ok(request) = http::Request::delete(path).body(b"{}".to_vec()) else { return false };
+        self.calls.call(request).await.is_ok()
     }
 
     /// Acts like `maint notify test`, without waiting for the result.

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use maint_core::config::Settings;
 use maint_core::facts::Source;
+use maint_engine::client::api::ApiRequest;
 use maint_engine::client::{ClientError, Failover};
 use maint_engine::controller::{KubeRecords, KubeWatches, Ports, Watches};
-use maint_engine::execute::{BodyFormat, Calls, KubeCalls, KubeFenced, KubeReports, Reply, Reports, WriteError};
+use maint_engine::execute::{Calls, KubeCalls, KubeFenced, KubeReports, Reply, Reports, WriteError};
 use maint_engine::leader::{ClientSource, KubernetesLease};
 use maint_engine::notify::{EventPoster, EventSink};
 use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::ports::{Page, PageRequest, ReadError, Reader, Servers};
 use maint_engine::request::Requests;
 use maint_engine::runtime::Clock;
-use serde_json::Value;
 
 use super::Simulation;
 use crate::apiserver::http::Cluster;
@@ -124,17 +124,10 @@ pub(super) enum TransportCalls {
 }
 
 impl Calls for TransportCalls {
-    async fn exchange(
-        &self,
-        method: http::Method,
-        path: &str,
-        form: BodyFormat,
-        body: Option<Value>,
-        limit: Duration,
-    ) -> Result<Reply, WriteError> {
+    async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
         match self {
-            Self::Api(calls) => calls.exchange(method, path, form, body, limit).await,
-            Self::Typed(calls) => calls.exchange(method, path, form, body, limit).await,
+            Self::Api(calls) => calls.exchange(request, limit).await,
+            Self::Typed(calls) => calls.exchange(request, limit).await,
         }
     }
 }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_engine::client::api::ApiRequest;
 use maint_engine::client::retry_throttled;
-use maint_engine::execute::{BodyFormat, Calls, Reply, WriteError};
+use maint_engine::execute::{Calls, Reply, WriteError};
 use serde_json::Value;
 
 use super::{ApiEndpoints, trace_read};
@@ -130,21 +131,14 @@ impl TypedCalls {
 }
 
 impl Calls for TypedCalls {
-    async fn exchange(
-        &self,
-        method: http::Method,
-        path: &str,
-        form: BodyFormat,
-        body: Option<Value>,
-        limit: Duration,
-    ) -> Result<Reply, WriteError> {
-        let (path, query) = path.split_once('?').unwrap_or((path, ""));
-        let mut request = Request::new(method.as_str(), path, query);
-        if let Some(body) = body {
-            form.media_type().clone_into(&mut request.content_type);
-            request.document = Some(Arc::new(body));
-        }
-        if method != http::Method::GET {
+    async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
+        let (head, body) = request.into_parts();
+        let mut request = Request::new(head.method.as_str(), head.uri.path(), head.uri.query().unwrap_or_default());
+        let content_type = head.headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        content_type.unwrap_or_default().clone_into(&mut request.content_type);
+        // `parse` is not generic, so it runs serde_json's optimized code.
+        request.document = str::from_utf8(&body).ok().and_then(|text| text.parse().ok()).map(Arc::new);
+        if head.method != http::Method::GET {
             return self.send(&request, limit).await;
         }
         let clock = &self.0.clock;

@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
+use kube::api::GetParams;
 use maint_core::api::record::Maintenance;
 use maint_core::facts::{self, Source as _};
-use maint_engine::controller::{RebootRequests, Records};
-use maint_engine::execute::{Calls as _, RECORDS, WRITE_LIMIT, WriteError};
+use maint_engine::client::api;
+use maint_engine::controller::{RebootRequests, Records, UNFINISHED};
+use maint_engine::execute::{Calls as _, WRITE_LIMIT, WriteError};
 use maint_engine::request::Requests;
 
 use super::calls::write_error;
 use super::reader::List;
 use super::{ApiEndpoints, Decoded, TypedCalls};
 use crate::apiserver::object;
-
-/// The field selector for unfinished runs, as the real client sends it.
-const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
 
 /// Reads Maintenances and creates reboot requests.
 #[derive(Clone)]
@@ -32,7 +31,8 @@ impl TypedRecords {
 
 impl Records for TypedRecords {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
-        match TypedCalls::new(self.endpoints.clone()).read(&format!("{RECORDS}/{name}")).await {
+        let request = api::all::<Maintenance>().get(name, &GetParams::default())?;
+        match TypedCalls::new(self.endpoints.clone()).read(request).await {
             Ok(found) => self
                 .decoded
                 .record(&found)

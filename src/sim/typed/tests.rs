@@ -8,9 +8,10 @@ use maint_core::api::SourceId;
 use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Source as _};
+use maint_engine::client::api::{self, ApiRequest};
 use maint_engine::client::{ClientError, Failover};
 use maint_engine::controller::{KubeRecords, KubeWatches, RebootRequests as _, Records as _, WatchTarget, Watches};
-use maint_engine::execute::{BodyFormat, Calls, KubeCalls, RECORDS, REPORTS, WriteError};
+use maint_engine::execute::{Calls, KubeCalls, WriteError};
 use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::ports::{Observe as _, PageRequest, Reader as _, Servers, Wanted};
 use maint_engine::runtime::Clock;
@@ -22,6 +23,12 @@ use crate::apiserver::{ObjectKey, object};
 use crate::cluster::fixture;
 use crate::faults::Fault;
 use crate::trace::Step;
+
+const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
+const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
+const JSON: &str = "application/json";
+const MERGE: &str = "application/merge-patch+json";
+const JSON_PATCH: &str = "application/json-patch+json";
 
 /// A cluster with three servers at the start of a simulation.
 fn cluster() -> (Arc<Cluster>, Clock) {
@@ -145,7 +152,7 @@ async fn reads_match_the_real_client() {
         let path = if kind == "Maintenance" { RECORDS } else { REPORTS };
         let object = json!({"apiVersion": "maint.dev/v1alpha1", "kind": kind, "metadata": {"name": name},
             "spec": {"nodeName": "n1", "kind": "window"}});
-        calls.call(Method::POST, path, BodyFormat::Json, object).await.expect("created");
+        calls.call(request_of(&(Method::POST, path.to_owned(), JSON, object))).await.expect("created");
     }
     let paths = [
         RECORDS.to_owned(),
@@ -162,13 +169,8 @@ async fn reads_match_the_real_client() {
     for (row, cut) in [("up", Cut::No), ("refused", Cut::Refuse), ("silent", Cut::Hang)] {
         (0..3).for_each(|server| cluster.cut(server, cut));
         for path in &paths {
-            let found = [calls.read(path).await, TypedCalls::new(endpoints(&cluster, &clock)).read(path).await];
-            let found = found.map(|read| match read {
-                Ok(document) => Ok(Value::clone(&document)),
-                // The real client adds a prefix to transport errors.
-                Err(WriteError::NotRead(why)) => Err(WriteError::NotRead(why.replace("ServiceError: ", ""))),
-                Err(error) => Err(error),
-            });
+            let (typed, request) = (TypedCalls::new(endpoints(&cluster, &clock)), api::get(path).expect("a request"));
+            let found = [calls.read(request.clone()).await, typed.read(request).await];
             assert_eq!(found[1], found[0], "{row}, {path}");
             kinds.insert(found[0].as_ref().map_or_else(WriteError::category, |_| "read"));
         }
@@ -253,8 +255,7 @@ async fn object_is_decoded_once_per_change() {
 type Outcome = (Result<Value, WriteError>, Option<String>, u64);
 
 async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> Outcome {
-    let (method, path, form, body) = write;
-    let response = calls.call(method.clone(), path, *form, body.clone()).await;
+    let response = calls.call(request_of(write)).await;
     let response = match response {
         // The typed transport returns no details of a success.
         Ok(found) if object::text(&found, "/kind") == "Status" => Ok(Value::Null),
@@ -267,7 +268,12 @@ async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> O
     (response, inner.trace.steps().last().map(step), inner.faults.writes("maint-1"))
 }
 
-type Write = (Method, String, BodyFormat, Value);
+type Write = (Method, String, &'static str, Value);
+
+fn request_of((method, path, content_type, body): &Write) -> ApiRequest {
+    let request = http::Request::builder().method(method).uri(path).header("content-type", *content_type);
+    request.body(body.to_string().into_bytes()).expect("a request")
+}
 
 /// Writes of every kind, including those that an API server refuses.
 fn all_writes() -> Vec<(&'static str, Write)> {
@@ -293,38 +299,23 @@ fn all_writes() -> Vec<(&'static str, Write)> {
     let eviction = |name: &str| json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}});
     let evict = |name: &str| format!("/api/v1/namespaces/default/pods/{name}/eviction");
     vec![
-        ("a cordon", (Method::PATCH, node("n1"), BodyFormat::Merge, cordon(None))),
-        ("a stale cordon", (Method::PATCH, node("n1"), BodyFormat::Merge, cordon(Some("1")))),
-        ("no such node", (Method::PATCH, node("n9"), BodyFormat::Merge, cordon(None))),
-        ("a record", (Method::POST, RECORDS.to_owned(), BodyFormat::Json, record.clone())),
-        ("without a name", (Method::POST, RECORDS.to_owned(), BodyFormat::Json, unnamed)),
-        ("a status of nothing", (Method::PUT, format!("{RECORDS}/a/status"), BodyFormat::Json, record)),
-        (
-            "a lock",
-            (Method::PATCH, lock("agent"), BodyFormat::Patch, set(Some("a"), json!({"op": "add", "value": "b"}))),
-        ),
-        (
-            "a free lock",
-            (Method::PATCH, lock("open"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"}))),
-        ),
-        ("a released lock", (Method::PATCH, lock("agent"), BodyFormat::Patch, set(Some("a"), json!({"op": "remove"})))),
-        (
-            "a foreign lock",
-            (Method::PATCH, lock("agent"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"}))),
-        ),
-        ("no such lock", (Method::PATCH, lock("x"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"})))),
-        ("an Event", (Method::POST, format!("{events}?fieldManager=maint"), BodyFormat::Json, event)),
-        (
-            "an Event that is gone",
-            (Method::PATCH, format!("{events}/x"), BodyFormat::Merge, json!({"series": {"count": 2}})),
-        ),
-        ("an eviction by a budget", (Method::POST, evict("guarded-0"), BodyFormat::Json, eviction("guarded-0"))),
-        ("an eviction of nothing", (Method::POST, evict("x"), BodyFormat::Json, eviction("x"))),
-        (
-            "a deletion",
-            (Method::DELETE, "/api/v1/namespaces/default/pods/guarded-0".to_owned(), BodyFormat::Json, json!({})),
-        ),
-        ("no such kind", (Method::POST, "/apis/x.io/v1/things".to_owned(), BodyFormat::Json, json!({}))),
+        ("a cordon", (Method::PATCH, node("n1"), MERGE, cordon(None))),
+        ("a stale cordon", (Method::PATCH, node("n1"), MERGE, cordon(Some("1")))),
+        ("no such node", (Method::PATCH, node("n9"), MERGE, cordon(None))),
+        ("a record", (Method::POST, RECORDS.to_owned(), JSON, record.clone())),
+        ("without a name", (Method::POST, RECORDS.to_owned(), JSON, unnamed)),
+        ("a status of nothing", (Method::PUT, format!("{RECORDS}/a/status"), JSON, record)),
+        ("a lock", (Method::PATCH, lock("agent"), JSON_PATCH, set(Some("a"), json!({"op": "add", "value": "b"})))),
+        ("a free lock", (Method::PATCH, lock("open"), JSON_PATCH, set(None, json!({"op": "add", "value": "b"})))),
+        ("a released lock", (Method::PATCH, lock("agent"), JSON_PATCH, set(Some("a"), json!({"op": "remove"})))),
+        ("a foreign lock", (Method::PATCH, lock("agent"), JSON_PATCH, set(None, json!({"op": "add", "value": "b"})))),
+        ("no such lock", (Method::PATCH, lock("x"), JSON_PATCH, set(None, json!({"op": "add", "value": "b"})))),
+        ("an Event", (Method::POST, format!("{events}?fieldManager=maint"), JSON, event)),
+        ("an Event that is gone", (Method::PATCH, format!("{events}/x"), MERGE, json!({"series": {"count": 2}}))),
+        ("an eviction by a budget", (Method::POST, evict("guarded-0"), JSON, eviction("guarded-0"))),
+        ("an eviction of nothing", (Method::POST, evict("x"), JSON, eviction("x"))),
+        ("a deletion", (Method::DELETE, "/api/v1/namespaces/default/pods/guarded-0".to_owned(), JSON, json!({}))),
+        ("no such kind", (Method::POST, "/apis/x.io/v1/things".to_owned(), JSON, json!({}))),
     ]
 }
 

@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::client::connect::check;
-use crate::client::{Exchange, connect, connect_any, get};
+use crate::client::{Exchange, api, connect, connect_any, send};
 use crate::observe::{ExpectedServer, Origin, check_servers};
 use crate::runtime::Clock;
 use crate::testing::{TlsListener, client, install_crypto, refused, reply, status};
@@ -224,7 +224,7 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
         let found = connect_any(access.clone(), &others, &clock).await.ok();
         assert_eq!(found.as_ref().and_then(|(access, _)| access.fallback()), is_api_server.then_some(&*address));
         let strict = Servers::client(&access.only_api_servers(), &address, None).expect("a client");
-        let exchange = get(&strict, &clock, "/version", &[], Duration::from_secs(5), 100).await;
+        let exchange = send(&strict, &clock, api::get("/version"), &[], Duration::from_secs(5), 100).await;
         assert_eq!(matches!(exchange, Exchange::Complete { .. }), is_api_server, "{name}: {exchange:?}");
         for server in [address.clone(), format!("https://{address}/")] {
             let named = AccessOptions { server: Some(server), ..options.clone() };

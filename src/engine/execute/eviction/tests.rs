@@ -24,7 +24,8 @@ fn plain(code: u16, retry_after_seconds: Option<i64>, text: &str) -> Reply {
 fn budget(cause: &str, retry: Option<i64>) -> Reply {
     let no = "Cannot evict pod as it would violate the pod's disruption budget.";
     let causes = json!([{"reason": "DisruptionBudget", "message": cause}]);
-    let mut reply = status(429, "TooManyRequests", no, json!({"causes": causes, "retryAfterSeconds": retry}));
+    let mut reply =
+        status(429, "TooManyRequests", no, json!({"causes": causes, "retryAfterSeconds": retry.unwrap_or(0)}));
     reply.retry_after_seconds = retry;
     reply
 }

@@ -129,21 +129,21 @@ async fn accepts_empty_lists() {
 fn builds_list_paths_without_a_resource_version() {
     let pods = maint_core::facts::Pod::SPEC;
     let rows = [
-        (request(&Node::SPEC), "/api/v1/nodes?limit=500"),
+        (request(&Node::SPEC), "/api/v1/nodes?&limit=500"),
         (
             PageRequest { namespace: Some("kube-system"), continue_token: Some("a/b=="), ..request(&pods) },
-            "/api/v1/namespaces/kube-system/pods?limit=500&labelSelector=k8s-app%3Dkube-dns&continue=a%2Fb%3D%3D",
+            "/api/v1/namespaces/kube-system/pods?&labelSelector=k8s-app%3Dkube-dns&limit=500&continue=a%2Fb%3D%3D",
         ),
         (
             PageRequest { namespace: Some("longhorn-system"), ..request(&longhorn::Volume::SPEC) },
-            "/apis/longhorn.io/v1beta2/namespaces/longhorn-system/volumes?limit=500",
+            "/apis/longhorn.io/v1beta2/namespaces/longhorn-system/volumes?&limit=500",
         ),
         (
             PageRequest { namespace: Some("../nodes?x"), ..request(&pods) },
-            "/api/v1/namespaces/..%2Fnodes%3Fx/pods?limit=500&labelSelector=k8s-app%3Dkube-dns",
+            "/api/v1/namespaces/..%2Fnodes%3Fx/pods?&labelSelector=k8s-app%3Dkube-dns&limit=500",
         ),
     ];
     for (request, expected) in rows {
-        assert_eq!(path(&request), expected);
+        assert_eq!(list_request(&request).expect("a request").uri(), expected);
     }
 }

@@ -2,8 +2,11 @@
 
 use std::sync::Mutex as StdMutex;
 
+use http::Method;
+
 use super::*;
 use crate::client::{FailureClass, classify};
+use crate::runtime::Clock;
 use crate::testing::{client, env, json as answer, no_response, status};
 
 const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
@@ -37,7 +40,7 @@ fn account(clock: &Clock, responses: &'static [TokenResponse]) -> (Arc<AccountTo
             TokenResponse::Malformed => answer(201, &json!({"status": {}})),
         }
     });
-    (Arc::new(AccountToken::new(api, clock.clone(), "maint", "maint-probe")), sent)
+    (Arc::new(AccountToken::new(KubeCalls::new(api, clock.clone()), "maint", "maint-probe")), sent)
 }
 
 #[tokio::test(start_paused = true)]

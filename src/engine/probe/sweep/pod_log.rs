@@ -34,6 +34,8 @@ impl Fixture {
             if request.uri().path() != "/api/v1/namespaces/probe/pods/p/log" {
                 return healthy(request);
             }
+            let query = "&container=c&limitBytes=1&tailLines=1&insecureSkipTLSVerifyBackend=true";
+            assert_eq!(request.uri().query(), Some(query));
             let (mut path, now) = (locked(&shared), clock.instant());
             assert!(
                 path.used.is_none_or(|used| now.duration_since(used).as_secs() > 90),

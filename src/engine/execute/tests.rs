@@ -1,0 +1,70 @@
+//! Tests what fenced writes send.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use maint_core::api::record::MaintenanceSpec;
+use maint_core::drain::EvictionQueue;
+use maint_core::plan::{LockChange, SetLock};
+
+use super::*;
+use crate::testing;
+
+fn eviction() -> Eviction {
+    let (namespace, name, uid) = ("shop".into(), "a".into(), "u".into());
+    Eviction { namespace, name, uid, grace_seconds: None, queue: EvictionQueue::Pod("u".into()), basis: String::new() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_carry_their_precondition_and_field_manager() {
+    let ((env, _owner), sent) = (testing::env(), Arc::new(Mutex::new(Vec::new())));
+    let log = Arc::clone(&sent);
+    let client = testing::client(move |request| {
+        let (log, (head, body)) = (Arc::clone(&log), request.into_parts());
+        Box::pin(async move {
+            assert_eq!(head.headers["accept"], "application/json");
+            let (format, body) = (head.headers["content-type"].to_str()?, body.collect_bytes().await?);
+            let line = format!("{} {} {format}", head.method, head.uri);
+            log.lock().expect("lock").push((line, serde_json::from_slice::<Value>(&body)?));
+            testing::json(200, &json!({})).await
+        })
+    });
+    let guard = LeaseGuard::for_test(&env.clock, Duration::from_secs(60));
+    let writer = KubeFenced::new(client, env.clock.clone(), Settings::default());
+    let mut maintenance = Maintenance::new("m", MaintenanceSpec::default());
+    maintenance.metadata.resource_version = Some("7".into());
+    let (namespace, name, key) = ("ops".into(), "kured".into(), "k".into());
+    for effect in [
+        Effect::RemoveFinalizer,
+        Effect::DeletePreflightPod { namespace: "ops".into(), name: "p".into(), uid: "u".into() },
+        Effect::DeleteHookJob { name: "j".into(), uid: "u".into() },
+        Effect::SetLock(SetLock { namespace, name, key, before: None, after: None, why: LockChange::Take }),
+    ] {
+        assert_eq!(writer.perform(&guard, &maintenance, &effect).await, Ok(()));
+    }
+    assert_eq!(writer.evict(&guard, "n", &eviction(), PodPresence::Present).await, Ok(EvictionResponse::Accepted));
+    let expected = [
+        (
+            "PATCH /apis/maint.dev/v1alpha1/maintenances/m?&fieldManager=maint application/merge-patch+json",
+            json!({"metadata": {"resourceVersion": "7", "finalizers": []}}),
+        ),
+        (
+            "DELETE /api/v1/namespaces/ops/pods/p? application/json",
+            json!({"preconditions": {"uid": "u"}, "gracePeriodSeconds": 5}),
+        ),
+        (
+            "DELETE /apis/batch/v1/namespaces/maint-hooks/jobs/j? application/json",
+            json!({"preconditions": {"uid": "u"}, "propagationPolicy": "Background"}),
+        ),
+        (
+            "PATCH /apis/apps/v1/namespaces/ops/daemonsets/kured?&fieldManager=maint application/json-patch+json",
+            json!([{"op": "test", "path": "/metadata/annotations/k", "value": null}]),
+        ),
+        (
+            "POST /api/v1/namespaces/shop/pods/a/eviction?&fieldValidation=Strict application/json",
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a", "namespace": "shop"},
+                "deleteOptions": {"preconditions": {"uid": "u"}}}),
+        ),
+    ];
+    assert_eq!(*sent.lock().expect("lock"), expected.map(|(line, body)| (line.to_owned(), body)));
+}
