@@ -11,7 +11,7 @@ use kube::api::GetParams;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, Fields, Item, Lease, Node, Observation, Source as _};
+use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
@@ -19,7 +19,7 @@ use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeRecords, KubeWatches, RecordChanges, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
-use maint_engine::observe::{KubeReader, LiveObserver};
+use maint_engine::observe::{KubeReader, LiveObserver, was_unauthorized};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::probe::ProbeServers;
 use maint_engine::request::Requests;
@@ -250,37 +250,38 @@ impl Session {
     /// Reads the leader's Lease. The result is `Absent` if it does not exist.
     pub async fn lease(&self) -> Observation<Lease> {
         let at = self.clock.now();
-        let failed = |kind: &str, detail: String| {
-            let kind = kind.parse().unwrap_or(maint_core::facts::FailureKind::Server);
-            Observation::Failed { kind, detail, at }
-        };
+        let failed = |kind, detail| Observation::Failed { kind, detail, at };
         let request =
             api::of_source(&Lease::SPEC, Some(&self.settings.namespace)).get(names::LEASE, &GetParams::default());
         let exchange = send_with_retries(&self.client, &self.clock, request, &[], LEASE_TIMEOUT, LEASE_BYTES).await;
         let (code, body) = match exchange {
             Exchange::Complete { head, body, truncated: false } => (head.status.as_u16(), body),
-            Exchange::Complete { .. } => return failed("server", "the Lease is larger than 256 KiB".to_owned()),
-            Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => {
-                return failed("transport", failure.detail);
+            Exchange::Complete { .. } => {
+                return failed(FailureKind::Server, "the Lease is larger than 256 KiB".to_owned());
             }
-            Exchange::TimedOut(limit) => return failed("timeout", format!("no response within {}s", limit.as_secs())),
+            Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => {
+                return failed(FailureKind::Transport, failure.detail);
+            }
+            Exchange::TimedOut(limit) => {
+                return failed(FailureKind::Timeout, format!("no response within {}s", limit.as_secs()));
+            }
         };
         let document: serde_json::Value = match serde_json::from_slice(&body) {
             Ok(document) => document,
-            Err(error) => return failed("server", format!("HTTP {code}: {error}")),
+            Err(error) => return failed(FailureKind::Server, format!("HTTP {code}: {error}")),
         };
         let message = || document.get("message").and_then(serde_json::Value::as_str).unwrap_or("no message").to_owned();
         match code {
             200 => match Fields::root("Lease", &document).and_then(|root| Lease::decode(&root)) {
                 Ok(value) => Observation::Known { value, at },
-                Err(bad) => failed("server", bad.to_string()),
+                Err(bad) => failed(FailureKind::Server, bad.to_string()),
             },
             // Only a Status means that the Lease is absent. Any other 404 does not come from an API server.
             404 if document.get("kind").and_then(serde_json::Value::as_str) == Some("Status") => {
                 Observation::Absent { at }
             }
-            401 | 403 => failed("forbidden", message()),
-            _ => failed("server", format!("HTTP {code}: {}", message())),
+            401 | 403 => failed(FailureKind::Forbidden, message()),
+            _ => failed(FailureKind::Server, format!("HTTP {code}: {}", message())),
         }
     }
 
@@ -364,9 +365,7 @@ impl Session {
 pub fn node_items(facts: &Facts) -> anyhow::Result<&[Item<Node>]> {
     match &facts.nodes {
         Observation::Known { value, .. } => Ok(value),
-        Observation::Failed { kind, detail, .. } if kind.as_str() == "forbidden" => {
-            Err(forbidden(Permission::NODES, detail))
-        }
+        Observation::Failed { kind: FailureKind::Forbidden, detail, .. } => Err(forbidden(Permission::NODES, detail)),
         Observation::Failed { kind, detail, .. } => {
             let text = format!("cannot list nodes ({kind}): {detail}\n  hint: {UNHEALTHY_SERVER_HINT}");
             Err(Failure { exit: Exit::Unknown, text }.into())
@@ -387,6 +386,7 @@ pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
         WriteError::NotFound(_) => {
             anyhow!("maint's CRDs are not installed in this cluster\n  hint: maint crds | kubectl apply -f -")
         }
+        WriteError::Unauthorized(detail) => unauthorized(&detail),
         WriteError::Forbidden(detail) => forbidden(permission, &detail),
         WriteError::Conflict(detail) => {
             let text = format!("conflict with another write: {detail}\n  hint: check `maint status`, then try again");
@@ -395,10 +395,9 @@ pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
         error @ (WriteError::TimedOut { .. } | WriteError::Transport(_)) => {
             anyhow!("{error}\n  hint: check with `maint status` whether the request took effect")
         }
-        // The stored object is malformed. The server is healthy.
-        WriteError::Server(why) if why.contains("cannot be understood") => {
+        error @ WriteError::Malformed { .. } => {
             anyhow!(
-                "{why}\n  hint: inspect it with `kubectl get {}`, and use a maint version at least as new as \
+                "{error}\n  hint: inspect it with `kubectl get {}`, and use a maint version at least as new as \
                  the leader's",
                 permission.resource
             )
@@ -408,14 +407,18 @@ pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
     }
 }
 
+fn unauthorized(detail: &str) -> anyhow::Error {
+    anyhow!(
+        "the API server rejected your credentials: {detail}\n  hint: check them with `kubectl auth whoami`; the \
+         token or certificate in the kubeconfig may have expired"
+    )
+}
+
 /// The error for a missing permission. It names the maint roles that grant it.
 pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
     let Permission { verb, resource } = permission;
-    if detail.contains("Unauthorized") {
-        return anyhow!(
-            "the API server rejected your credentials: {detail}\n  hint: check them with `kubectl auth whoami`; \
-             the token or certificate in the kubeconfig may have expired"
-        );
+    if was_unauthorized(detail) {
+        return unauthorized(detail);
     }
     let hint = match permission.roles().as_slice() {
         [] => "no maint role grants it to users, because it allows root access to every node; ask a cluster \
@@ -487,7 +490,10 @@ mod tests {
     #[test]
     fn errors_have_a_hint_and_an_exit_code() {
         let limit = Duration::from_secs(8);
-        let rows: [(&str, WriteError, Option<Exit>, &str); 5] = [
+        let rows: [(&str, WriteError, Option<Exit>, &str); 8] = [
+            ("expired", WriteError::Unauthorized("u".into()), None, "rejected your credentials: u\n"),
+            ("an odd name", WriteError::Forbidden("user Unauthorized".into()), None, "do not have permission"),
+            ("malformed", WriteError::Malformed { name: "a".into(), problem: "p".into() }, None, "p\n  hint: inspect"),
             ("no CRD", WriteError::NotFound("n".into()), None, "maint crds | kubectl apply -f -"),
             ("forbidden", WriteError::Forbidden("d".into()), None, "permission to create maintenances.maint.dev: d\n"),
             ("conflict", WriteError::Conflict("c".into()), Some(Exit::Conflict), "conflict with another write: c\n"),

@@ -43,7 +43,7 @@ use list::NodeFilter;
 pub(crate) use api_servers::{READYZ_LIMIT, readyz, recheck_server};
 pub use api_servers::{ServerClient, check_servers};
 pub use expected::{ExpectedServer, Origin, expected};
-pub use reader::{KubeReader, PAGE_LIMIT};
+pub use reader::{KubeReader, PAGE_LIMIT, was_unauthorized};
 pub use shared::{Freshness, Mark, SharedReads, Sharing};
 
 /// Number of sources read concurrently.

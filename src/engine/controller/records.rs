@@ -57,7 +57,7 @@ impl Records for KubeRecords {
         match self.0.read(api::all::<Maintenance>().get(name, &GetParams::default())?).await {
             Ok(value) => Maintenance::deserialize(&*value)
                 .map(Some)
-                .map_err(|error| WriteError::Server(format!("the record {name} cannot be understood: {error}"))),
+                .map_err(|error| WriteError::Malformed { name: name.to_owned(), problem: error.to_string() }),
             Err(WriteError::NotFound(_)) => Ok(None),
             Err(error) => Err(error),
         }

@@ -20,7 +20,10 @@ pub enum WriteError {
     /// Temporarily refused: 429 by a budget, 500 by overlapping budgets, or a denial by a webhook.
     #[error("refused: {0}")]
     Refused(String),
-    /// 401 or 403.
+    /// 401: the credentials were rejected.
+    #[error("forbidden: {0}")]
+    Unauthorized(String),
+    /// 403: a permission is missing, or admission denied the request.
     #[error("forbidden: {0}")]
     Forbidden(String),
     /// 400, 415 or 422: the request is invalid.
@@ -38,6 +41,14 @@ pub enum WriteError {
     /// A read got no response. Nothing was changed.
     #[error("read failed: {0}")]
     NotRead(String),
+    /// A stored Maintenance cannot be decoded. The API server is healthy.
+    #[error("the record {name} cannot be understood: {problem}")]
+    Malformed {
+        /// The name of the Maintenance.
+        name: String,
+        /// What is wrong with it.
+        problem: String,
+    },
     /// Any other response.
     #[error("API server error: {0}")]
     Server(String),
@@ -57,11 +68,11 @@ impl WriteError {
             Self::Conflict(_) => "conflict",
             Self::NotFound(_) => "not-found",
             Self::Refused(_) => "refused",
-            Self::Forbidden(_) => "forbidden",
+            Self::Unauthorized(_) | Self::Forbidden(_) => "forbidden",
             Self::Invalid(_) => "invalid",
             Self::TimedOut { .. } => "timeout",
             Self::Transport(_) | Self::NotRead(_) => "transport",
-            Self::Server(_) => "server",
+            Self::Malformed { .. } | Self::Server(_) => "server",
         }
     }
 
@@ -70,6 +81,7 @@ impl WriteError {
         match self {
             Self::NotFound(message)
             | Self::Refused(message)
+            | Self::Unauthorized(message)
             | Self::Forbidden(message)
             | Self::Invalid(message)
             | Self::Server(message) => Some(message),
@@ -92,7 +104,8 @@ impl WriteError {
     /// Classifies a response by its status code and message.
     pub fn from_response(code: u16, message: String) -> Self {
         match code {
-            401 | 403 => Self::Forbidden(message),
+            401 => Self::Unauthorized(message),
+            403 => Self::Forbidden(message),
             404 => Self::NotFound(message),
             409 => Self::Conflict(message),
             429 => Self::Refused(message),
@@ -120,6 +133,7 @@ mod tests {
                 "refused",
             ),
             (500, "etcdserver: request timed out", "server"),
+            (401, "Unauthorized", "forbidden"),
             (403, "nodes \"a\" is forbidden", "forbidden"),
             (400, "admission webhook \"x\" denied the request: no", "refused"),
             (422, "the server rejected our request", "invalid"),

@@ -147,6 +147,12 @@ fn page<S: Source>(request: &PageRequest<'_>, head: &http::response::Parts, body
     })
 }
 
+/// Whether a list that failed as forbidden got a 401. Facts are stored in snapshots, which keep the code only in the
+/// detail.
+pub fn was_unauthorized(detail: &str) -> bool {
+    detail.starts_with("HTTP 401: ")
+}
+
 /// Whether a 404 means that the kind does not exist. An API server responds in plain text if no CRD serves the group,
 /// version or kind. An aggregated API server returns a Status that names no object. For a built-in kind, a 404 means
 /// that this is not a supported API server.

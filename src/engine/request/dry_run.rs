@@ -22,7 +22,7 @@ impl<C: Calls> Requests<C> {
     pub async fn dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> DryRun {
         match self.try_dry_run(settings, pod, node).await {
             Ok(result) => result,
-            Err(WriteError::Forbidden(_)) => DryRun::NotPermitted,
+            Err(WriteError::Unauthorized(_) | WriteError::Forbidden(_)) => DryRun::NotPermitted,
             Err(error) => DryRun::Failed(error.for_read().to_string()),
         }
     }

@@ -104,7 +104,7 @@ impl<C: Calls> Requests<C> {
             Ok(value) => Observation::Known { value, at },
             Err(WriteError::NotFound(_)) => Observation::Absent { at },
             Err(error) => {
-                let is_forbidden = matches!(error, WriteError::Forbidden(_));
+                let is_forbidden = matches!(error, WriteError::Unauthorized(_) | WriteError::Forbidden(_));
                 let kind = if is_forbidden { FailureKind::Forbidden } else { FailureKind::Server };
                 Observation::Failed { kind, detail: error.for_read().to_string(), at }
             }

@@ -37,7 +37,7 @@ impl Records for TypedRecords {
                 .decoded
                 .record(&found)
                 .map(Some)
-                .map_err(|error| WriteError::Server(format!("the record {name} cannot be understood: {error}"))),
+                .map_err(|error| WriteError::Malformed { name: name.to_owned(), problem: error.to_string() }),
             Err(WriteError::NotFound(_)) => Ok(None),
             Err(error) => Err(error),
         }
