@@ -390,7 +390,7 @@ async fn wall_clock_can_only_shorten_a_guard() {
         ("the wall clock was set back", -3_600, true),
     ];
     for (name, skew, expected) in rows {
-        let clock = env.clock.skewed(SignedDuration::from_secs(skew));
+        let clock = Clock::simulated(env.clock.now() + SignedDuration::from_secs(skew));
         let validity = Validity { until: env.clock.instant() + Duration::from_secs(20), wall_until: in_20 };
         let guard = LeaseGuard::new(Term(1), clock, validity, tokio::sync::watch::Sender::default().subscribe());
         assert_eq!(guard.check(Duration::from_secs(10)).is_ok(), expected, "{name}");

@@ -19,7 +19,7 @@ pub struct Clock(Kind);
 #[derive(Debug, Clone)]
 enum Kind {
     Real,
-    Simulated { start: Timestamp, origin: tokio::time::Instant, skew: SignedDuration },
+    Simulated { start: Timestamp, origin: tokio::time::Instant },
 }
 
 /// A point of monotonic time.
@@ -42,27 +42,16 @@ impl Clock {
 
     /// A wall clock that starts at `start` and follows tokio's time, which tests pause.
     pub fn simulated(start: Timestamp) -> Self {
-        Self(Kind::Simulated { start, origin: tokio::time::Instant::now(), skew: SignedDuration::ZERO })
-    }
-
-    /// Returns this clock with its wall time shifted by `by`, to simulate clock skew. Has no effect on the real clock.
-    #[must_use]
-    pub fn skewed(&self, by: SignedDuration) -> Self {
-        match &self.0 {
-            Kind::Real => self.clone(),
-            Kind::Simulated { start, origin, skew } => {
-                Self(Kind::Simulated { start: *start, origin: *origin, skew: skew.saturating_add(by) })
-            }
-        }
+        Self(Kind::Simulated { start, origin: tokio::time::Instant::now() })
     }
 
     /// The wall time.
     pub fn now(&self) -> Timestamp {
         match &self.0 {
             Kind::Real => Timestamp::now(),
-            Kind::Simulated { start, origin, skew } => {
+            Kind::Simulated { start, origin } => {
                 let elapsed = SignedDuration::try_from(origin.elapsed()).unwrap_or(SignedDuration::MAX);
-                start.saturating_add(elapsed.saturating_add(*skew)).unwrap_or(Timestamp::MAX)
+                start.saturating_add(elapsed).unwrap_or(Timestamp::MAX)
             }
         }
     }
@@ -122,8 +111,6 @@ mod tests {
         assert_eq!(clock.now().to_string(), "2026-03-01T05:00:00Z");
         assert_eq!(clock.instant().duration_since(started), Duration::from_secs(3 * 3_600));
         assert_eq!(started.duration_since(clock.instant()), Duration::ZERO, "never negative");
-        let late = clock.skewed(SignedDuration::from_secs(-30));
-        assert_eq!(late.now().to_string(), "2026-03-01T04:59:30Z");
     }
 
     #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// SplitMix64 (Steele, Lea, Flood 2014). Clones share one sequence, and [`Rng::fork`] starts a new one.
+/// SplitMix64 (Steele, Lea, Flood 2014). Clones share one sequence.
 #[derive(Debug, Clone)]
 pub struct Rng(Arc<AtomicU64>);
 
@@ -24,12 +24,6 @@ impl Rng {
     /// Seeds the generator from the operating system, through the standard library's hash keys.
     pub fn from_os() -> Self {
         Self::seeded(std::collections::hash_map::RandomState::new().build_hasher().finish())
-    }
-
-    /// Starts an independent sequence, so that one component's draws do not affect another's.
-    #[must_use]
-    pub fn fork(&self) -> Self {
-        Self::seeded(self.next())
     }
 
     /// The next 64 bits.
@@ -72,17 +66,7 @@ mod tests {
         // Reference values of SplitMix64 for seed 1234567.
         let rng = Rng::seeded(1_234_567);
         assert_eq!([rng.next(), rng.next()], [6_457_827_717_110_365_317, 3_203_168_211_198_807_973]);
-        let (one, two) = (Rng::seeded(7), Rng::seeded(7));
-        let fork = one.fork();
-        assert_eq!(
-            one.suffix(8),
-            {
-                let _ = two.next();
-                two.suffix(8)
-            },
-            "a fork takes one draw and no more"
-        );
-        assert_ne!(fork.next(), one.next());
+        assert_eq!(Rng::seeded(7).suffix(8), Rng::seeded(7).suffix(8));
     }
 
     #[test]
