@@ -104,7 +104,9 @@ impl RequestArgs {
         &self,
         session: &Session,
         common: &Common,
-        (spec, scope, action): (&MaintenanceSpec, &Scope, ActionChoice),
+        spec: &MaintenanceSpec,
+        scope: &Scope,
+        action: ActionChoice,
         pending: &[Maintenance],
     ) -> anyhow::Result<Option<Exit>> {
         if self.yes && !self.dry_run {

@@ -98,7 +98,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let node = filter.target.filter(|_| spec.namespaces == Namespaces::OnTarget);
         let selection = node.map(|node| (String::new(), node.to_owned())).into_iter().collect();
         let read = Box::pin(list::read(&self.reader, &self.clock, &self.settings, request));
-        shared::list(sharing, &self.reader, (spec, selection), read).await
+        shared::list(sharing, &self.reader, spec, selection, read).await
     }
 
     /// Reads `sources` into the facts and leaves the other facts unchanged.
@@ -139,7 +139,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let mut selection: Vec<list::Selected> =
             expected.iter().map(|server| (server.name.clone(), server.address.clone().unwrap_or_default())).collect();
         let check = Box::pin(async { (check_servers(&self.servers, &self.clock, expected).await, at) });
-        let (checked, at) = shared::probe(sharing, (SourceId::ApiServers, selection.clone()), check).await;
+        let (checked, at) = shared::probe(sharing, SourceId::ApiServers, selection.clone(), check).await;
         if wanted.sources.contains(&SourceId::Matrix) {
             let nodes = expected::node_names(facts);
             let is_large = checked.len().saturating_mul(nodes.len()) > self.settings.matrix.full_matrix_limit;
@@ -147,7 +147,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             let columns = BuildHasherDefault::<DefaultHasher>::default().hash_one(&nodes);
             selection.push((target.unwrap_or_default().to_owned(), columns.to_string()));
             let sweep = Box::pin(self.sweep(&checked, &nodes, target, facts));
-            let matrix = shared::probe(sharing, (SourceId::Matrix, selection), sweep).await;
+            let matrix = shared::probe(sharing, SourceId::Matrix, selection, sweep).await;
             facts.matrix = matrix;
         }
         let value = checked.into_iter().map(|server| server.server).collect();
@@ -210,16 +210,18 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let cnpg = sources.remove(&SourceId::CnpgPods);
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: false };
         self.lists(&sources, filter, sharing, &mut facts).await;
-        let via = (&self.reader, &self.clock, sharing);
+        let (reader, clock) = (&self.reader, &self.clock);
         if of_kured {
             let selectors = kured::pod_selectors(&facts.daemon_sets);
             let spec = &KuredPod::SPEC;
-            facts.kured_pods = agents::read(via, spec, selectors, |pod: &KuredPod| &pod.metadata).await;
+            facts.kured_pods =
+                agents::read(reader, clock, sharing, spec, selectors, |pod: &KuredPod| &pod.metadata).await;
         }
         if of_network {
             let selectors = network::pod_selectors(&facts.daemon_sets);
             let spec = &Pod::NETWORK_AGENTS;
-            facts.network_agent_pods = agents::read(via, spec, selectors, |pod: &Pod| &pod.metadata).await;
+            facts.network_agent_pods =
+                agents::read(reader, clock, sharing, spec, selectors, |pod: &Pod| &pod.metadata).await;
         }
         // List CloudNativePG pods only if a CloudNativePG cluster exists.
         if cnpg && facts.cnpg_clusters.known().is_some_and(|clusters| !clusters.is_empty()) {
@@ -329,7 +331,7 @@ impl<'a, R: Reader> ListVisitor<'a> for FollowUps<'a, R> {
         if live == LiveRead::FollowUp && !selected.is_empty() {
             self.reads.push(Box::pin(async move {
                 let read = Box::pin(list::read_selected(reader, clock, spec, &selected));
-                *into = shared::list(sharing, reader, (spec, selected.clone()), read).await;
+                *into = shared::list(sharing, reader, spec, selected.clone(), read).await;
             }));
         }
     }

@@ -101,9 +101,7 @@ impl Reboot {
         let (node, pending) = load_target(session, &spec.node_name).await?;
         let action = Box::pin(choose_action(session, None, self.action, &node, &pending)).await?;
         spec.action = action.action.map(Into::into).unwrap_or_default();
-        if let Some(exit) =
-            Box::pin(self.ask.confirm_request(session, common, (&spec, scope, action), &pending)).await?
-        {
+        if let Some(exit) = Box::pin(self.ask.confirm_request(session, common, &spec, scope, action, &pending)).await? {
             return Ok(exit);
         }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.

@@ -77,9 +77,7 @@ impl Run {
         let (node, pending) = load_target(session, &self.node).await?;
         let action =
             ActionChoice { action: Some(Action::External), reason: "your command runs on this machine".into() };
-        if let Some(exit) =
-            Box::pin(self.ask.confirm_request(session, common, (&spec, scope, action), &pending)).await?
-        {
+        if let Some(exit) = Box::pin(self.ask.confirm_request(session, common, &spec, scope, action, &pending)).await? {
             return Ok(exit);
         }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.

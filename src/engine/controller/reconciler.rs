@@ -303,7 +303,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             self.permit = permit.filter(|permit| permit.is_next);
         } else {
             let interval = Duration::try_from(step.wake_at.duration_since(self.clock.now())).unwrap_or_default();
-            self.waiting = Waiting::after(record, &step, permit, (self.clock.instant(), interval));
+            self.waiting = Waiting::after(record, &step, permit, self.clock.instant(), interval);
         }
         Requeue::WaitUntil(step.wake_at)
     }
@@ -400,7 +400,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         }
         let (turns, clock, term) = (Arc::clone(&self.turns), self.clock.clone(), self.guard.term().0);
         let policy = ReadPolicy::of(record, &self.settings, clock.now());
-        let sharing = self.reads.start((&turns, &clock), record, policy, &self.settings.run).await;
+        let sharing = self.reads.start(&turns, &clock, record, policy, &self.settings.run).await;
         if let Some(required) = plan::commit_facts(record, &self.settings) {
             // After kured has taken its lock, the gates decide nothing and their probes can hang.
             let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;

@@ -39,7 +39,8 @@ impl RunReads {
     /// Starts a step. If it needs new reads while other runs are in flight, it waits for their next round.
     pub(super) async fn start<'a>(
         &mut self,
-        (turns, clock): (&'a Turns, &'a Clock),
+        turns: &'a Turns,
+        clock: &'a Clock,
         record: &Maintenance,
         policy: ReadPolicy,
         settings: &RunSettings,

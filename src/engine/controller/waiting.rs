@@ -86,7 +86,8 @@ impl Waiting {
         record: Maintenance,
         step: &Step,
         permit: Option<Permit>,
-        (now, interval): (Instant, Duration),
+        now: Instant,
+        interval: Duration,
     ) -> Option<Self> {
         if !step.effects.is_empty() || interval.is_zero() {
             return None;
@@ -171,7 +172,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
 
     async fn is_still_blocked(&mut self, record: &Maintenance, sources: BTreeSet<SourceId>) -> bool {
         let policy = ReadPolicy::of(record, &self.settings, self.clock.now());
-        let sharing = self.reads.start((&self.turns, &self.clock), record, policy, &self.settings.run).await;
+        let sharing = self.reads.start(&self.turns, &self.clock, record, policy, &self.settings.run).await;
         let wanted = Wanted { sources, target: Some(record.spec.node_name.clone()), all_paths: false };
         let facts = Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await;
         self.with_input(record, &facts, plan::is_still_blocked)

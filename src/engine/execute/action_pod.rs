@@ -23,7 +23,7 @@ const DEADLINE_SECONDS: i64 = 300;
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn manifest(settings: &Settings, program: Program, name: &str, node: &str, boot_id: &str) -> Pod {
     let action = &settings.action.pod;
-    let mut metadata = pod::metadata(&action.namespace, name, ("maint.dev/action", "pod"));
+    let mut metadata = pod::metadata(&action.namespace, name, "maint.dev/action", "pod");
     metadata.annotations = Some(pod::map(&[("maint.dev/reboot-action", "true")]));
     let mut container =
         program.container("action", settings, &action.image, &action.command, &[("EXPECTED_BOOT_ID", boot_id)]);

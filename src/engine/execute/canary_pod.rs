@@ -17,7 +17,7 @@ const RESULT_FILE: &str = "/dev/termination-log";
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn manifest(settings: &Settings, record: &Maintenance, name: &str, node: &str, mark: &str) -> Pod {
     let canary = &settings.canary;
-    let mut metadata = pod::metadata(names::CANARY, name, ("app.kubernetes.io/name", names::CANARY));
+    let mut metadata = pod::metadata(names::CANARY, name, "app.kubernetes.io/name", names::CANARY);
     metadata.annotations = Some(pod::map(&[(names::ANNOTATION_CANARY, mark)]));
     // The pod is garbage collected even if a user removes the finalizer of the Maintenance.
     metadata.owner_references = Some(Vec::from_iter(record.owner_ref(&())));

@@ -24,11 +24,11 @@ pub(super) fn on_node(node: &str, metadata: ObjectMeta, container: Container, sp
 }
 
 /// Metadata with maint's `managed-by` label and one more label.
-pub(super) fn metadata(namespace: &str, name: &str, label: (&str, &str)) -> ObjectMeta {
+pub(super) fn metadata(namespace: &str, name: &str, label: &str, value: &str) -> ObjectMeta {
     ObjectMeta {
         name: Some(name.into()),
         namespace: Some(namespace.into()),
-        labels: Some(map(&[("app.kubernetes.io/managed-by", "maint"), label])),
+        labels: Some(map(&[("app.kubernetes.io/managed-by", "maint"), (label, value)])),
         ..ObjectMeta::default()
     }
 }

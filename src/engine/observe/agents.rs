@@ -11,7 +11,9 @@ use crate::runtime::Clock;
 
 /// Lists the pods that match the selectors of their DaemonSets.
 pub(super) async fn read<S: Source>(
-    (reader, clock, sharing): (&impl Reader, &Clock, Option<&Sharing<'_>>),
+    reader: &impl Reader,
+    clock: &Clock,
+    sharing: Option<&Sharing<'_>>,
     spec: &SourceSpec,
     selectors: Result<Vec<PodSelector>, (FailureKind, String)>,
     metadata: fn(&S) -> &Metadata,
@@ -21,7 +23,7 @@ pub(super) async fn read<S: Source>(
         Err((kind, detail)) => return Observation::Failed { kind, detail, at: clock.now() },
     };
     let read = Box::pin(list::read_selected(reader, clock, spec, &selected));
-    let mut listed = shared::list(sharing, reader, (spec, selected.clone()), read).await;
+    let mut listed = shared::list(sharing, reader, spec, selected.clone(), read).await;
     if let Observation::Known { value, .. } = &mut listed {
         // Two selectors may match the same pod.
         let mut seen = BTreeSet::new();

@@ -149,7 +149,8 @@ impl<'a> Sharing<'a> {
     /// Returns a result for `key` that is new enough for `source`, and awaits `read` only if there is none.
     async fn get<T: Clone + Send + 'static>(
         &self,
-        (source, key): (SourceId, Key),
+        source: SourceId,
+        key: Key,
         read: impl Future<Output = T>,
         has_failed: fn(&T) -> bool,
     ) -> T {
@@ -198,7 +199,7 @@ impl<'a> Sharing<'a> {
             // An API server that is starting lists no group of a CRD, and so not maint's own.
             Some((reader.api_groups().await.filter(|groups| groups.contains(names::GROUP))?, at))
         };
-        let (groups, at) = self.get((spec.id, (None, Vec::new())), discover, Option::is_none).await?;
+        let (groups, at) = self.get(spec.id, (None, Vec::new()), discover, Option::is_none).await?;
         (!groups.contains(spec.group)).then_some(Observation::Absent { at })
     }
 }
@@ -206,11 +207,12 @@ impl<'a> Sharing<'a> {
 /// Awaits `read`, unless a shared read of the same selection is new enough.
 pub(super) async fn probe<T: Clone + Send + 'static>(
     sharing: Option<&Sharing<'_>>,
-    (source, selection): (SourceId, Vec<Selected>),
+    source: SourceId,
+    selection: Vec<Selected>,
     read: impl Future<Output = T>,
 ) -> T {
     match sharing {
-        Some(sharing) => sharing.get((source, (Some(source), selection)), read, |_| false).await,
+        Some(sharing) => sharing.get(source, (Some(source), selection), read, |_| false).await,
         None => read.await,
     }
 }
@@ -219,7 +221,8 @@ pub(super) async fn probe<T: Clone + Send + 'static>(
 pub(super) async fn list<S: Source>(
     sharing: Option<&Sharing<'_>>,
     reader: &impl Reader,
-    (spec, selection): (&SourceSpec, Vec<Selected>),
+    spec: &SourceSpec,
+    selection: Vec<Selected>,
     read: impl Future<Output = Listed<S>>,
 ) -> Listed<S> {
     let Some(sharing) = sharing else { return read.await };
@@ -227,7 +230,7 @@ pub(super) async fn list<S: Source>(
         return absent;
     }
     let has_failed = |listed: &Listed<S>| matches!(listed, Observation::Failed { .. });
-    let listed = sharing.get((spec.id, (Some(spec.id), selection)), read, has_failed).await;
+    let listed = sharing.get(spec.id, (Some(spec.id), selection), read, has_failed).await;
     if matches!(listed, Observation::Absent { .. }) {
         sharing.reads.state().absent.insert(spec.id);
     } else {

@@ -106,14 +106,14 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let left = BUDGET.saturating_sub(self.env.clock.instant().duration_since(started));
         // Boxed, because a future with four concurrent lists is large.
         let evaluated = self.env.clock.timeout(left, Box::pin(self.evaluate(node))).await;
-        let at = (self.env.clock.now(), started);
+        let at = self.env.clock.now();
         let Ok((answer, view)) = evaluated else {
             let answer = QueryDecision::deny(format!("the API server did not respond in time for {node}"));
-            self.cache().store(node, &answer, None, at);
+            self.cache().store(node, &answer, None, at, started);
             return answer;
         };
         let existing = query::node_of(&view.facts, node).ok().map(|found| found.is_some());
-        self.cache().store(node, &answer, existing, at);
+        self.cache().store(node, &answer, existing, at, started);
         if let Some(version) = self.pending_version(&view.records, &answer) {
             self.cache().set_pending(node, version.to_owned(), started);
         }

@@ -79,13 +79,7 @@ impl QueryCache {
     }
 
     /// Stores the result of a cluster read. `existing` is whether the node exists, if known.
-    pub fn store(
-        &mut self,
-        node: &str,
-        answer: &QueryDecision,
-        existing: Option<bool>,
-        (at, now): (Timestamp, Instant),
-    ) {
+    pub fn store(&mut self, node: &str, answer: &QueryDecision, existing: Option<bool>, at: Timestamp, now: Instant) {
         match existing {
             Some(false) => {
                 self.nodes.remove(node);
@@ -187,16 +181,16 @@ mod tests {
         let no = QueryDecision::deny("worker2 waits");
         let after = |milliseconds| now + Duration::from_millis(milliseconds);
         assert_eq!(cache.admit("worker2", KURED, now), Admission::Read);
-        cache.store("worker2", &no, Some(true), (at, now));
+        cache.store("worker2", &no, Some(true), at, now);
         assert_eq!(cache.admit("worker2", KURED, after(1_999)), Admission::Cached(no.clone()));
         assert_eq!(cache.admit("worker2", KURED, after(2_000)), Admission::Read);
-        cache.store("worker2", &QueryDecision::Allow, Some(true), (at, after(2_000)));
+        cache.store("worker2", &QueryDecision::Allow, Some(true), at, after(2_000));
         let Admission::Cached(answer) = cache.admit("worker2", KURED, after(2_300)) else {
             panic!("expected a cached response")
         };
         assert!(matches!(answer, QueryDecision::Deny(_)), "{answer:?}");
         // A failed read keeps the node's entry.
-        cache.store("worker2", &no, None, (at, after(2_000)));
+        cache.store("worker2", &no, None, at, after(2_000));
         assert_eq!(cache.admit("worker2", KURED, after(2_300)), Admission::Cached(no));
     }
 
@@ -204,7 +198,7 @@ mod tests {
     fn other_clients_cannot_use_up_kureds_rate_limit() {
         let (mut cache, now, at) = setup();
         let no = QueryDecision::deny("a");
-        cache.store("worker2", &no, Some(true), (at, now));
+        cache.store("worker2", &no, Some(true), at, now);
         cache.set_source("worker2", vec!["10.42.1.7".to_owned()], QueryOrigin::Kured);
         let later = now + READ_INTERVAL;
         assert_eq!(cache.admit("worker2", OTHER, later), Admission::Read);
@@ -221,14 +215,14 @@ mod tests {
             let name = format!("nobody-{number}");
             if cache.admit(&name, OTHER, now) == Admission::Read {
                 reads += 1;
-                cache.store(&name, &QueryDecision::error("there is no such node"), Some(false), (at, now));
+                cache.store(&name, &QueryDecision::error("there is no such node"), Some(false), at, now);
             }
         }
         assert_eq!((reads, cache.nodes.len()), (UNKNOWN_READS_PER_SECOND, 0));
         assert_eq!(cache.admit("nobody", OTHER, now + Duration::from_secs(1)), Admission::Read);
         for number in 0..MAX_NODES + 5 {
             let at = Timestamp::from_second(i64::try_from(number).expect("small")).expect("a time");
-            cache.store(&format!("node-{number}"), &QueryDecision::deny("a"), Some(true), (at, now));
+            cache.store(&format!("node-{number}"), &QueryDecision::deny("a"), Some(true), at, now);
         }
         assert_eq!(cache.nodes.len(), MAX_NODES);
         assert!(!cache.nodes.contains_key("node-0") && cache.nodes.contains_key("node-5"));
@@ -238,7 +232,7 @@ mod tests {
     fn allows_one_write_per_node_at_a_time() {
         let (mut cache, now, at) = setup();
         assert!(!cache.start_write("worker2"), "not known");
-        cache.store("worker2", &QueryDecision::deny("a"), Some(true), (at, now));
+        cache.store("worker2", &QueryDecision::deny("a"), Some(true), at, now);
         assert!(cache.start_write("worker2"));
         assert!(!cache.start_write("worker2"));
         cache.end_write("worker2");
