@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::api::Phase;
@@ -15,20 +16,66 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+use crate::execute::WriteError;
 use crate::notify::Delivery;
 use crate::runtime::Clock;
 
 /// The buckets of a phase's duration, in seconds.
 const PHASE_BUCKETS: [f64; 8] = [5.0, 15.0, 60.0, 120.0, 300.0, 600.0, 1800.0, 7200.0];
+/// The buckets of a reconcile's duration, in seconds.
+const RECONCILE_BUCKETS: [f64; 9] = [0.025, 0.1, 0.25, 1.0, 2.5, 5.0, 15.0, 30.0, 60.0];
 
 /// The latest observations. The series are rebuilt on each scrape, so none outlives its node or its leader.
 #[derive(Default)]
 pub struct Metrics(Mutex<Values>);
 
-#[derive(Default)]
 struct Values {
     config_hash: Option<String>,
+    reconciles: Family<Labels, Counter>,
+    reconcile_seconds: Histogram,
+    write_errors: Family<Labels, Counter>,
     term: Option<TermValues>,
+}
+
+impl Default for Values {
+    fn default() -> Self {
+        let zeros = |name, values: &[&str]| {
+            let family = Family::<Labels, Counter>::default();
+            for value in values {
+                drop(family.get_or_create(&label(name, value)));
+            }
+            family
+        };
+        Self {
+            config_hash: None,
+            reconciles: zeros("result", &ReconcileResult::ALL.map(ReconcileResult::as_str)),
+            reconcile_seconds: Histogram::new(RECONCILE_BUCKETS),
+            write_errors: zeros("category", &WriteError::CATEGORIES),
+            term: None,
+        }
+    }
+}
+
+/// How a reconcile ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ReconcileResult {
+    Success,
+    /// It must be repeated, although no request failed.
+    Requeue,
+    /// The Maintenance could not be read, or a write failed.
+    Error,
+}
+
+impl ReconcileResult {
+    const ALL: [Self; 3] = [Self::Success, Self::Requeue, Self::Error];
+
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Success => "success",
+            Self::Requeue => "requeue",
+            Self::Error => "error",
+        }
+    }
 }
 
 /// What only the leader exports.
@@ -69,6 +116,16 @@ impl Metrics {
 
     pub(crate) fn set_config_hash(&self, hash: String) {
         self.values().config_hash = Some(hash);
+    }
+
+    pub(crate) fn count_reconcile(&self, result: ReconcileResult, duration: Duration) {
+        let values = self.values();
+        values.reconciles.get_or_create(&label("result", result.as_str())).inc();
+        values.reconcile_seconds.observe(duration.as_secs_f64());
+    }
+
+    pub(crate) fn count_write_error(&self, error: &WriteError) {
+        self.values().write_errors.get_or_create(&label("category", error.category())).inc();
     }
 
     pub(crate) fn start_term(&self, number: i64, settings: Arc<Settings>, clock: Clock, delivery: Delivery) {
@@ -115,6 +172,9 @@ impl Metrics {
             Metric::gauge("config_info", "The hash of the configuration", hash),
             Metric::single("leader", "Whether this replica is the leader", Some(values.term.is_some())),
         ];
+        registry.register("reconcile", "Reconciles of runs", values.reconciles.clone());
+        registry.register("reconcile_duration_seconds", "Time that reconciles took", values.reconcile_seconds.clone());
+        registry.register("api_write_errors", "API writes that failed", values.write_errors.clone());
         if let Some(term) = &values.term {
             let now = term.clock.now();
             all.push(Metric::single("leader_term", "The leader's term", Some(term.number)));
@@ -161,6 +221,20 @@ mod tests {
     use super::*;
     use crate::notify::Receiver;
     use crate::testing;
+
+    #[test]
+    fn every_replica_counts_reconciles_from_zero() {
+        let metrics = Metrics::default();
+        let zeros = metrics.text().expect("a text");
+        let is_zero = |line: &&str| line.contains("_total{") && line.ends_with("} 0");
+        assert_eq!(zeros.lines().filter(is_zero).count(), 12, "three results and nine categories: {zeros}");
+        assert!(zeros.contains("\nmaint_reconcile_duration_seconds_count 0\n"), "{zeros}");
+        metrics.count_reconcile(ReconcileResult::Error, Duration::from_millis(1_500));
+        metrics.end_term();
+        let text = metrics.text().expect("a text");
+        assert!(text.contains("\nmaint_reconcile_total{result=\"error\"} 1\n"), "{text}");
+        assert!(text.contains("\nmaint_reconcile_duration_seconds_sum 1.5\n"), "{text}");
+    }
 
     #[tokio::test(start_paused = true)]
     async fn only_the_leader_exports_the_state_of_the_cluster() {

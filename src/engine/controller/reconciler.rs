@@ -29,6 +29,7 @@ use super::waiting::{Check, Permit, Waiting};
 use super::write_pace::WritePace;
 use crate::execute::{Fenced, WriteError};
 use crate::leader::LeaseGuard;
+use crate::metrics::ReconcileResult;
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Clock;
 
@@ -151,6 +152,18 @@ enum Requeue {
     End(ReconcilerEnd),
     WaitUntil(jiff::Timestamp),
     Retry,
+    /// Like `Retry`, after a request failed.
+    Failed,
+}
+
+impl Requeue {
+    const fn result(&self) -> ReconcileResult {
+        match self {
+            Self::End(_) | Self::WaitUntil(_) => ReconcileResult::Success,
+            Self::Retry => ReconcileResult::Requeue,
+            Self::Failed => ReconcileResult::Error,
+        }
+    }
 }
 
 impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
@@ -186,14 +199,17 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         let mut retry = retries();
         let mut refresh = Refresh::Full;
         loop {
-            let wait = match self.reconcile(refresh, &mut pace).await {
+            let started = self.clock.instant();
+            let requeue = self.reconcile(refresh, &mut pace).await;
+            self.recorder.record_reconcile(requeue.result(), self.clock.instant().duration_since(started));
+            let wait = match requeue {
                 Requeue::End(end) => return end,
                 Requeue::WaitUntil(at) => {
                     retry = retries();
                     let wait = at.duration_since(self.clock.now());
                     Duration::try_from(wait).unwrap_or(Duration::ZERO)
                 }
-                Requeue::Retry => {
+                Requeue::Retry | Requeue::Failed => {
                     self.cached = None;
                     self.reads.forget();
                     retry.next().unwrap_or(RETRY.1)
@@ -236,7 +252,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to read the Maintenance");
-                return Requeue::Retry;
+                return Requeue::Failed;
             }
         };
         self.recorder.record_read(&self.name, Some(&record));
@@ -375,7 +391,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             }
             if let Err(error) = result {
                 tracing::info!(effect = effect.as_str(), category = error.category(), %error, "failed to apply effect");
-                return Some(Requeue::Retry);
+                return Some(Requeue::Failed);
             }
             tracing::info!(effect = effect.as_str(), "wrote to the cluster");
         }
@@ -504,7 +520,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             // Another client may have written first. Read again and decide again instead of overwriting.
             Err(error) => {
                 tracing::info!(category = error.category(), %error, "failed to write the Maintenance status");
-                Err(Requeue::Retry)
+                Err(Requeue::Failed)
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::api::Phase;
@@ -15,7 +16,7 @@ use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::{Notify, mpsc};
 
 use super::state_writer::PendingState;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, ReconcileResult};
 use crate::notify::Events;
 
 /// A handle to the destinations of Events and observations.
@@ -43,6 +44,10 @@ pub(super) struct Recorder {
 impl Recorder {
     pub(super) const fn new(sinks: Sinks) -> Self {
         Self { sinks, posted_counts: BTreeMap::new() }
+    }
+
+    pub(super) fn record_reconcile(&self, result: ReconcileResult, duration: Duration) {
+        self.sinks.metrics.count_reconcile(result, duration);
     }
 
     /// Records the facts and findings that a step was based on.

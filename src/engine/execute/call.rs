@@ -14,6 +14,7 @@ use super::WriteError;
 use crate::client::api::{self, ApiRequest};
 use crate::client::{Exchange, send_with_retries};
 use crate::leader::LeaseGuard;
+use crate::metrics::Metrics;
 use crate::runtime::Clock;
 
 /// Timeout of a write. The Lease guard must be valid for longer than this when the write is sent.
@@ -77,6 +78,9 @@ pub trait Calls: Send + Sync {
     /// [`WriteError::TimedOut`] or [`WriteError::Transport`] if there is no response.
     fn exchange(&self, request: ApiRequest, limit: Duration) -> impl Future<Output = Result<Reply, WriteError>> + Send;
 
+    /// Counts a write that failed or was not sent. Only the service has metrics.
+    fn count_error(&self, _error: &WriteError) {}
+
     /// Sends a write and waits up to [`WRITE_LIMIT`] for the response.
     ///
     /// # Errors
@@ -95,8 +99,9 @@ pub trait Calls: Send + Sync {
 }
 
 /// Fails unless the Lease outlasts the timeout of a write.
-pub(super) fn check_lease(guard: &LeaseGuard) -> Result<(), WriteError> {
-    guard.check(WRITE_LIMIT).map(drop).map_err(|error| WriteError::NotLeading(error.to_string()))
+pub(super) fn check_lease(calls: &impl Calls, guard: &LeaseGuard) -> Result<(), WriteError> {
+    let checked = guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()));
+    checked.map(drop).inspect_err(|error| calls.count_error(error))
 }
 
 /// Sends a write that only the leader may make.
@@ -105,7 +110,7 @@ pub(super) async fn fenced(
     guard: &LeaseGuard,
     request: ApiRequest,
 ) -> Result<Arc<Value>, WriteError> {
-    check_lease(guard)?;
+    check_lease(calls, guard)?;
     let (method, path) = (request.method().clone(), request.uri().clone());
     let response = calls.call(request).await;
     match &response {
@@ -120,12 +125,18 @@ pub(super) async fn fenced(
 pub struct KubeCalls {
     client: kube::Client,
     clock: Clock,
+    metrics: Option<Arc<Metrics>>,
 }
 
 impl KubeCalls {
     /// Wraps a client.
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
-        Self { client, clock }
+        Self { client, clock, metrics: None }
+    }
+
+    /// Wraps a client, and counts its failed writes.
+    pub(crate) const fn with_metrics(client: kube::Client, clock: Clock, metrics: Arc<Metrics>) -> Self {
+        Self { client, clock, metrics: Some(metrics) }
     }
 
     pub(crate) const fn clock(&self) -> &Clock {
@@ -135,9 +146,20 @@ impl KubeCalls {
 
 impl Calls for KubeCalls {
     async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
+        let is_write = request.method() != http::Method::GET;
         // Boxed, because this future is part of every caller's.
         let exchange = Box::pin(send_with_retries(&self.client, &self.clock, Ok(request), &HEADERS, limit, BODY_LIMIT));
-        reply_of(exchange.await)
+        let reply = reply_of(exchange.await);
+        if is_write && let Some(error) = reply.as_ref().map_or_else(|error| Some(error.clone()), Reply::error) {
+            self.count_error(&error);
+        }
+        reply
+    }
+
+    fn count_error(&self, error: &WriteError) {
+        if let Some(metrics) = &self.metrics {
+            metrics.count_write_error(error);
+        }
     }
 }
 

@@ -61,6 +61,10 @@ impl From<RequestError> for WriteError {
 }
 
 impl WriteError {
+    /// Every value of [`Self::category`].
+    pub(crate) const CATEGORIES: [&str; 9] =
+        ["not-leading", "conflict", "not-found", "refused", "forbidden", "invalid", "timeout", "transport", "server"];
+
     /// Returns the label used in metrics and Events.
     pub const fn category(&self) -> &'static str {
         match self {
@@ -140,6 +144,7 @@ mod tests {
         ];
         for (code, message, category) in rows {
             assert_eq!(WriteError::from_response(code, message.to_owned()).category(), category, "{code} {message}");
+            assert!(WriteError::CATEGORIES.contains(&category), "{category}");
         }
     }
 }

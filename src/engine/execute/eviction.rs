@@ -42,7 +42,7 @@ impl<C: Calls> KubeFenced<C> {
         {
             return Ok(answer);
         }
-        check_lease(guard)?;
+        check_lease(&self.calls, guard)?;
         let Eviction { namespace, name, .. } = eviction;
         let reply = async { self.calls.exchange(request(eviction)?, EVICTION_LIMIT).await }.await;
         let answer = match &reply {

@@ -1,4 +1,4 @@
-//! Tests what fenced writes send.
+//! Tests what fenced writes send, and how their errors are counted.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,6 +8,7 @@ use maint_core::drain::EvictionQueue;
 use maint_core::plan::{LockChange, SetLock};
 
 use super::*;
+use crate::metrics::Metrics;
 use crate::testing;
 
 fn eviction() -> Eviction {
@@ -67,4 +68,32 @@ async fn requests_carry_their_precondition_and_field_manager() {
         ),
     ];
     assert_eq!(*sent.lock().expect("lock"), expected.map(|(line, body)| (line.to_owned(), body)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn counts_each_failed_write_once_and_no_read() {
+    let ((env, _owner), metrics) = (testing::env(), Arc::new(Metrics::default()));
+    let client = testing::client(|request| match request.method().as_str() {
+        "GET" => testing::status(403, "Forbidden", "no"),
+        "POST" => testing::status(429, "TooManyRequests", "no"),
+        "DELETE" => testing::json(200, &json!({})),
+        _ => testing::no_response(),
+    });
+    let calls = KubeCalls::with_metrics(client, env.clock.clone(), Arc::clone(&metrics));
+    let writer = KubeFenced::with_calls(calls, Settings::default());
+    // The timeout leaves too little of the Lease for the last write.
+    let guard = LeaseGuard::for_test(&env.clock, WRITE_LIMIT + Duration::from_secs(1));
+    for presence in [PodPresence::Unknown, PodPresence::Present] {
+        assert!(writer.evict(&guard, "n", &eviction(), presence).await.is_ok());
+    }
+    let maintenance = Maintenance::new("m", MaintenanceSpec::default());
+    let delete = Effect::DeleteHookJob { name: "j".into(), uid: "u".into() };
+    for (effect, succeeds) in [(&delete, true), (&Effect::AddFinalizer, false), (&delete, false)] {
+        assert_eq!(writer.perform(&guard, &maintenance, effect).await.is_ok(), succeeds, "{effect:?}");
+    }
+    let text = metrics.text().expect("a text");
+    let series = text.lines().filter_map(|line| line.strip_prefix("maint_api_write_errors_total{category="));
+    let mut counted: Vec<&str> = series.filter(|line| !line.ends_with(" 0")).collect();
+    counted.sort_unstable();
+    assert_eq!(counted, [r#""not-leading"} 1"#, r#""refused"} 1"#, r#""timeout"} 1"#]);
 }

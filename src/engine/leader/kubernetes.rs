@@ -1,6 +1,6 @@
 //! Stores the Lease in a Kubernetes cluster.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
@@ -11,6 +11,8 @@ use maint_core::election::{LeaseRecord, LeaseResponse, ObservedLease, Term, Vers
 
 use super::store::LeaseStore;
 use crate::client::api::post_as;
+use crate::execute::WriteError;
+use crate::metrics::Metrics;
 
 /// Builds a new client for one API endpoint: the Service or an individual API server.
 pub type ClientSource = Box<dyn Fn() -> Result<Client, String> + Send + Sync>;
@@ -23,6 +25,7 @@ pub struct KubernetesLease {
     namespace: String,
     sources: Vec<ClientSource>,
     current: Mutex<Current>,
+    metrics: Arc<Metrics>,
 }
 
 #[derive(Default)]
@@ -31,12 +34,31 @@ struct Current {
     client: Option<Client>,
     /// The last observed metadata of the Lease. A PUT must preserve what other clients added.
     metadata: ObjectMeta,
+    /// Whether the last write has no result yet.
+    is_writing: bool,
 }
 
 impl KubernetesLease {
     /// Creates the store without sending a request. The endpoints are tried in round-robin order.
     pub fn new(namespace: impl Into<String>, sources: Vec<ClientSource>) -> Self {
-        Self { namespace: namespace.into(), sources, current: Mutex::new(Current::default()) }
+        Self { namespace: namespace.into(), sources, current: Mutex::default(), metrics: Arc::default() }
+    }
+
+    /// Counts failed writes in these metrics.
+    pub(crate) fn with_metrics(self, metrics: Arc<Metrics>) -> Self {
+        Self { metrics, ..self }
+    }
+
+    async fn counted(&self, write: impl Future<Output = kube::Result<Lease>>) -> kube::Result<Lease> {
+        self.lock().is_writing = true;
+        let result = write.await;
+        self.lock().is_writing = false;
+        result.inspect_err(|error| {
+            self.metrics.count_write_error(&match error {
+                kube::Error::Api(status) => WriteError::from_response(status.code, status.message.clone()),
+                other => WriteError::Transport(other.to_string()),
+            });
+        })
     }
 
     fn api(&self) -> Result<Api<Lease>, String> {
@@ -86,7 +108,12 @@ impl LeaseStore for KubernetesLease {
     async fn create(&self, record: LeaseRecord) -> LeaseResponse {
         match self.api() {
             Ok(api) => {
-                match api.create(&post_as(names::FIELD_MANAGER), &lease_of(&self.namespace, &record, None)).await {
+                match self
+                    .counted(Box::pin(
+                        api.create(&post_as(names::FIELD_MANAGER), &lease_of(&self.namespace, &record, None)),
+                    ))
+                    .await
+                {
                     Ok(lease) => self.observe(lease),
                     Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
                     // This includes a 404, which means that the namespace is missing.
@@ -101,20 +128,26 @@ impl LeaseStore for KubernetesLease {
         let previous = self.lock().metadata.clone();
         let lease = lease_of(&self.namespace, &record, Some((version, previous)));
         match self.api() {
-            Ok(api) => match api.replace(names::LEASE, &post_as(names::FIELD_MANAGER), &lease).await {
-                Ok(lease) => self.observe(lease),
-                Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
-                Err(kube::Error::Api(status)) if status.code == 404 && status.reason == "NotFound" => {
-                    LeaseResponse::NotFound
+            Ok(api) => {
+                match self.counted(Box::pin(api.replace(names::LEASE, &post_as(names::FIELD_MANAGER), &lease))).await {
+                    Ok(lease) => self.observe(lease),
+                    Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
+                    Err(kube::Error::Api(status)) if status.code == 404 && status.reason == "NotFound" => {
+                        LeaseResponse::NotFound
+                    }
+                    Err(error) => failed(&error.to_string()),
                 }
-                Err(error) => failed(&error.to_string()),
-            },
+            }
             Err(why) => failed(&why),
         }
     }
 
     fn fail_over(&self) {
         let mut current = self.lock();
+        if std::mem::take(&mut current.is_writing) {
+            // The election dropped the write at its timeout.
+            self.metrics.count_write_error(&WriteError::TimedOut { limit: Duration::ZERO });
+        }
         current.client = None;
         current.index = (current.index + 1) % self.sources.len().max(1);
     }
@@ -177,8 +210,6 @@ pub fn parse_lease(lease: &Lease) -> Result<ObservedLease, &'static str> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use http::{Request, Response};
     use http_body_util::BodyExt;
     use kube::client::Body;
@@ -225,6 +256,20 @@ mod tests {
 
     fn version() -> Version {
         Version { uid: "u1".to_owned(), resource_version: "42".to_owned() }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn counts_refused_and_abandoned_writes() {
+        let silent: ClientSource = Box::new(|| Ok(crate::testing::client(|_| crate::testing::no_response())));
+        let sources = vec![silent, endpoint("b", 409, status(409, "Conflict"), &Log::default())];
+        let (store, (env, _owner)) = (KubernetesLease::new("maint", sources), crate::testing::env());
+        let record = parse_lease(&serde_json::from_value(lease()).expect("a Lease")).expect("valid").record;
+        for _ in 0..2 {
+            let _ = env.clock.timeout(Duration::from_secs(1), store.update(record.clone(), version())).await;
+            store.fail_over();
+        }
+        let text = store.metrics.text().expect("a text");
+        assert!(text.contains(r#""timeout"} 1"#) && text.contains(r#""conflict"} 1"#), "{text}");
     }
 
     #[tokio::test]

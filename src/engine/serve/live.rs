@@ -89,19 +89,21 @@ pub async fn serve(
     }
     let settings = Arc::new(settings);
     let endpoints = api_endpoints(&env, &access, &settings).await?;
+    let health = Arc::new(Health::default());
+    let calls_of = |client: &kube::Client| KubeCalls::with_metrics(client.clone(), env.clock.clone(), health.metrics());
     let handler = {
         // A separate failover client, so that a query that times out does not move the reconciler to another endpoint.
         let call =
             Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
         let (clock, namespace) = (env.clock.clone(), settings.namespace.clone());
         let reader = KubeReader::new(call.clone(), clock.clone());
-        let requests = Requests::new(call, clock.clone(), namespace.clone());
+        let requests = Requests::with_calls(calls_of(&call), clock.clone(), namespace.clone());
         let port = ApiQueryPort::new(reader, requests, clock, namespace);
         QueryHandler::new(port, HttpFetch::default(), Arc::clone(&settings), env.clone())
     };
     let call = Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
     let clock = env.clock.clone();
-    let calls = KubeCalls::new(call.clone(), clock.clone());
+    let calls = calls_of(&call);
     let probes = ProbeServers::new(&access, &options.access.probe, calls.clone(), &settings.namespace);
     let sources = endpoints.into_iter().map(|endpoint| source_of(access.clone(), endpoint)).collect();
     let replica = Replica {
@@ -114,23 +116,22 @@ pub async fn serve(
                 Arc::clone(&settings),
                 clock.clone(),
             ),
-            fenced: KubeFenced::new(call.clone(), clock.clone(), Settings::clone(&settings)),
-            records: KubeRecords::new(call.clone(), clock.clone()),
+            fenced: KubeFenced::with_calls(calls.clone(), Settings::clone(&settings)),
+            records: KubeRecords(calls.clone()),
         }),
-        lease: KubernetesLease::new(settings.namespace.clone(), sources),
-        reports: Some(Arc::new(KubeReports::new(call.clone(), clock.clone()))),
-        watches: Some(Arc::new(KubeWatches::new(call.clone()))),
+        lease: KubernetesLease::new(settings.namespace.clone(), sources).with_metrics(health.metrics()),
+        reports: Some(Arc::new(KubeReports::with_calls(calls.clone()))),
+        watches: Some(Arc::new(KubeWatches::new(call))),
         events: Some(Arc::new(EventPoster {
-            requests: Requests::new(call, clock.clone(), settings.namespace.clone()),
+            requests: Requests::with_calls(calls, clock.clone(), settings.namespace.clone()),
             instance: options.pod.clone(),
         })),
         ticks: Some(ticks::at_openings(&env, Arc::clone(&settings))),
         receivers: receivers(&settings),
         pod: options.pod.clone(),
         node: options.node.clone(),
-        health: Arc::new(Health::default()),
+        health: Arc::clone(&health),
     };
-    let health = Arc::clone(&replica.health);
     let status_source = Arc::clone(&handler);
     health.set_kured_status(Box::new(move || status_source.status()));
     let router = health_routes(health).merge(routes(handler));

@@ -7,6 +7,7 @@ mod drain_speed;
 mod drains;
 mod frozen;
 mod hooks;
+mod metrics;
 mod plain_drain;
 mod queries;
 mod request_counts;
