@@ -280,11 +280,6 @@ impl Store {
         exists
     }
 
-    /// A suffix for a generated name.
-    pub fn suffix(&mut self) -> String {
-        self.random.suffix(5)
-    }
-
     fn serve_definition(&mut self, definition: &Value) {
         for kind in kinds::of_definition(definition) {
             self.kinds.register(kind);

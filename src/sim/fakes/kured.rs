@@ -228,11 +228,6 @@ impl Kured {
         std::mem::take(&mut self.effects)
     }
 
-    /// Whether it has exited.
-    pub fn has_ended(&self) -> bool {
-        self.state == State::Ended
-    }
-
     fn on_woken(&mut self, state: State) {
         match state {
             State::StartTick => self.startup_tick(),
