@@ -3,29 +3,32 @@
 //! maint runs its real code, and kured is a fake. A simulation ends when no run is active and the window report is
 //! delivered.
 
+#[cfg(test)]
+mod cases;
 pub mod chaos;
 pub(super) mod defaults;
 mod end;
 pub mod scenario;
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::api::record::{Maintenance, MaintenanceReport};
 use serde_json::Value;
 
+#[cfg(test)]
+pub use cases::SCENARIOS;
 pub use chaos::Chaos;
 pub(crate) use defaults::hold_lock;
 pub use end::{KuredEnd, KuredResult, Run, has_maint_lock};
-pub use scenario::{SCENARIOS, Scenario};
+pub use scenario::Scenario;
 
 use super::query_service::QueryService;
 use super::{Plan, Setup, Simulation, Transport};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
-use crate::cluster::World;
 use crate::fakes::driver::kured::Kureds;
 use crate::fakes::kured::settings::Settings as Flags;
 use crate::invariants::views::KURED_LOCK;
@@ -144,13 +147,6 @@ impl KuredSimulation {
         inner.trace.push(step);
     }
 
-    /// Waits for a condition. If it is never met, the simulation stops unfinished at its time limit.
-    pub async fn until(&self, mut condition: impl FnMut(&Self) -> bool) {
-        while !condition(self) {
-            sleep(Duration::from_millis(100)).await;
-        }
-    }
-
     fn reports(&self) -> Vec<MaintenanceReport> {
         let inner = self.base.cluster.lock();
         let all = inner.store.all("maint.dev", "maintenancereports").filter(|one| one["spec"]["kind"] == "window");
@@ -159,12 +155,13 @@ impl KuredSimulation {
 }
 
 /// Runs a scenario. Needs a single-threaded runtime with paused time.
+#[cfg(test)]
 pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) -> KuredResult {
     let sim = KuredSimulation::new(transport, scenario.setup(plan), plan);
     sim.base.run(scenario.run_script(&sim), |history| KuredEnd::of(&sim, history)).await
 }
 
-/// Runs a random simulation, like [`simulate`].
+/// Runs a random simulation, on a single-threaded runtime with paused time.
 pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult {
     let sim = KuredSimulation::new(transport, chaos.setup(), &chaos.plan);
     let script = sim.settle_after(async {
@@ -176,9 +173,4 @@ pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult
 /// The key of a Maintenance.
 pub fn record_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
-}
-
-/// Locks the world, ignoring mutex poisoning.
-fn with_world<T>(sim: &KuredSimulation, act: impl FnOnce(&mut World) -> T) -> T {
-    act(&mut sim.base.world.lock().unwrap_or_else(PoisonError::into_inner))
 }
