@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Action, Phase};
-use maint_core::facts::Observation;
+use maint_core::facts::{Leadership, Observation};
 use maint_core::text::duration;
 use maint_engine::controller::Records as _;
 
@@ -65,11 +65,10 @@ pub async fn await_leader(
 }
 
 async fn leader(session: &Session) -> Result<(), Unconfirmed> {
-    let limit = i64::from(session.settings.election.lease_seconds);
-    let is_fresh = |renewed| session.now().duration_since(renewed).as_secs() <= limit;
     match session.lease().await {
-        // The holder is not checked, because a replica takes a released Lease within seconds.
-        Observation::Known { value, .. } if value.renew_time.is_some_and(is_fresh) => Ok(()),
+        Observation::Known { value, .. } if value.leader(&session.settings, session.now()) != Leadership::Vacant => {
+            Ok(())
+        }
         Observation::Failed { detail, .. } => Err(Unconfirmed::UnknownLeader(detail)),
         _ => Err(Unconfirmed::NoLeader(session.settings.namespace.clone())),
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Document, NextStep, Outcome, Phase, after, names};
 use crate::config::{BreakerSettings, Settings};
-use crate::facts::{ConfigMap, Facts, Item, Listed, Maintenance};
+use crate::facts::{Facts, Item, Listed, Maintenance};
 use crate::text::{count, hash, list};
 
 /// A time further ahead than this is invalid. Counting from it would disable the breaker.
@@ -188,7 +188,7 @@ pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now:
     if settings.breaker.is_off() || stored(facts, settings, now).is_ok_and(is_same) {
         return None;
     }
-    let map = config_map(facts, settings, names::STATE_CONFIG_MAP);
+    let map = facts.config_map(settings, names::STATE_CONFIG_MAP);
     let resource_version = map.map(|map| map.metadata.resource_version.clone());
     Some(Update { resource_version, text: serde_json::to_string(breaker).ok()? })
 }
@@ -227,7 +227,7 @@ fn stored(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Breaker,
 }
 
 fn state_hash(facts: &Facts, settings: &Settings) -> Option<String> {
-    let text = config_map(facts, settings, names::STATE_CONFIG_MAP)?.data.get(Breaker::KIND)?;
+    let text = facts.config_map(settings, names::STATE_CONFIG_MAP)?.data.get(Breaker::KIND)?;
     Some(format!("{:016x}", hash(text)))
 }
 
@@ -237,7 +237,7 @@ fn read<T: Document>(
     name: &str,
     has_plausible_times: impl FnOnce(&T) -> bool,
 ) -> Result<Option<T>, Unreadable> {
-    let Some(text) = config_map(facts, settings, name).and_then(|map| map.data.get(T::KIND)) else { return Ok(None) };
+    let Some(text) = facts.config_map(settings, name).and_then(|map| map.data.get(T::KIND)) else { return Ok(None) };
     let object = format!("ConfigMap {}/{name}", settings.namespace);
     let problem = match T::parse(text).map(|document| (has_plausible_times(&document), document)) {
         Ok((true, document)) => return Ok(Some(document)),
@@ -245,10 +245,4 @@ fn read<T: Document>(
         Err(error) => error.to_string(),
     };
     Err(Unreadable { object, key: T::KIND, problem })
-}
-
-/// One of maint's ConfigMaps. A dump can contain those of other namespaces.
-fn config_map<'a>(facts: &'a Facts, settings: &Settings, name: &str) -> Option<&'a ConfigMap> {
-    let is_own = |at: &str| at == settings.namespace || at.is_empty();
-    facts.config_maps.good().find(|map| map.metadata.name == name && is_own(&map.metadata.namespace))
 }

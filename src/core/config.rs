@@ -213,7 +213,7 @@ impl Settings {
 pub struct Limits {
     /// A run starts only while fewer other nodes than this are unavailable (NotReady, cordoned, in flight).
     pub max_unavailable: u32,
-    /// Nodes that do not count as unavailable. Control-plane nodes always count.
+    /// Nodes that do not count as unavailable. Control-plane nodes and etcd members always count.
     pub ignore_nodes: Vec<String>,
     /// Age in seconds at which a kubelet's Lease counts as stale. The Lease's own duration is 40.
     pub node_lease_max_age_seconds: i64,

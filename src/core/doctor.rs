@@ -201,7 +201,7 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
                     Item::Good(one) => good.push(one),
                     Item::Malformed(bad) => results.push(
                         CheckResult::new(Status::Unknown, Some(Reason::ObservationMalformed), bad.to_string())
-                            .with(Evidence::new(&bad.object, &bad.path, &bad.problem, "a readable field")),
+                            .with(Evidence::new(bad.object.to_string(), &bad.path, &bad.problem, "a readable field")),
                     ),
                 }
             }

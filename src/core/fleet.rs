@@ -26,7 +26,7 @@ use jiff::Timestamp;
 
 use crate::api::{Phase, SourceId, after};
 use crate::config::{NodeLimit, Pool, Settings};
-use crate::facts::{Facts, Maintenance, Node, TriState};
+use crate::facts::{Facts, Maintenance, Node};
 use crate::kured::{LockLocations, find_locks};
 use crate::mutant;
 use crate::windows::Schedule;
@@ -135,10 +135,7 @@ impl<'a> Place<'a> {
         let pool = settings.pool_of(node);
         let zone = pool.and_then(|pool| node.metadata.labels.get(&pool.zone_label)).map_or("", String::as_str);
         mutant!(MixesZones => let zone = "");
-        let is_member = node.is_etcd()
-            || node.condition("EtcdIsVoter").is_some()
-            || settings.control_plane.etcd_members.contains(&node.metadata.name);
-        Self { pool, zone, is_server: node.is_control_plane() || is_member }
+        Self { pool, zone, is_server: node.is_server(settings) }
     }
 
     /// The name of the pool.
@@ -182,8 +179,7 @@ impl<'a> Fleet<'a> {
         let (mut places, mut sizes) = (BTreeMap::new(), BTreeMap::new());
         for node in facts.nodes.good() {
             let place = Place::of(settings, node);
-            let is_counted = place.is_server || !settings.limits.ignore_nodes.contains(&node.metadata.name);
-            if let Some(pool) = place.pool_name().filter(|_| is_counted) {
+            if let Some(pool) = place.pool_name().filter(|_| !node.is_ignored(settings)) {
                 *sizes.entry(pool).or_insert(0) += 1;
             }
             places.insert(node.metadata.name.as_str(), place);
@@ -269,9 +265,8 @@ impl<'a> Fleet<'a> {
         let place = self.place(node);
         let soaking = soaking.filter(|other| self.place(other).pool_name() == place.pool_name());
         let counts = |other: &&str| {
-            let theirs = self.place(other);
-            let is_ignored = !theirs.is_server && self.settings.limits.ignore_nodes.iter().any(|name| name == other);
-            *other != node && !is_ignored && place.counts(&theirs)
+            let is_ignored = self.facts.nodes.named(other).is_some_and(|other| other.is_ignored(self.settings));
+            *other != node && !is_ignored && place.counts(&self.place(other))
         };
         let occupied: BTreeSet<&str> = in_flight.chain(soaking).filter(counts).collect();
         usize::try_from(self.limit(place.pool)).unwrap_or(usize::MAX).saturating_sub(occupied.len())
@@ -298,13 +293,10 @@ impl<'a> Fleet<'a> {
             };
         };
         let node = first.node_name.as_str();
-        let is_down = |one: &Node| one.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
         match first.step_started.map(|ended| after(ended, pool.soak_seconds)) {
             None => CanaryNode::Running(node),
             Some(until) if now < until => CanaryNode::Soaking(node, until),
-            Some(_) if self.facts.nodes.good().any(|one| one.metadata.name == node && is_down(one)) => {
-                CanaryNode::Down(node)
-            }
+            Some(_) if self.facts.nodes.named(node).is_some_and(|node| !node.is_ready()) => CanaryNode::Down(node),
             Some(_) => CanaryNode::Passed,
         }
     }

@@ -25,7 +25,6 @@ use crate::kured::{LockLocations, find_locks};
 
 pub use lock::holder_level;
 pub use regressions::regression_sources;
-pub use service::{halt, is_leading};
 
 /// The sources that [`assess`] reads from the facts.
 pub const SOURCES: &[SourceId] = &[
@@ -215,7 +214,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
 
 fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
     let facts = input.facts;
-    let mut details: Vec<String> = halt(facts, input.settings, input.now).err().into_iter().collect();
+    let mut details: Vec<String> = service::halt_error(input).into_iter().collect();
     details.extend(read_error("leader", input.lease));
     details.extend(input.errors.iter().cloned());
     details.extend(list_errors("Maintenances", &facts.maintenances));

@@ -16,8 +16,6 @@ use crate::text;
 
 pub use obstacles::{Obstacle, obstacles};
 
-/// The condition that k3s and RKE2 write on the nodes with an etcd member.
-const ETCD_CONDITION: &str = "EtcdIsVoter";
 /// The width of the comments.
 const COLUMNS: usize = 80;
 
@@ -52,10 +50,8 @@ pub fn sources() -> BTreeSet<SourceId> {
 /// Proposes a configuration in mode `observe`.
 pub fn propose(input: &InitInput<'_>) -> Proposal {
     let nodes: Vec<&Node> = input.facts.nodes.good().collect();
-    let is_server =
-        |node: &&Node| node.is_control_plane() || node.is_etcd() || node.condition(ETCD_CONDITION).is_some();
-    let servers: Vec<&Node> = nodes.iter().copied().filter(is_server).collect();
     let mut file = Proposal { text: String::new(), settings: Settings::default() };
+    let servers: Vec<&Node> = nodes.iter().copied().filter(|node| node.is_server(&file.settings)).collect();
     let (distribution, size) = (distribution(input.facts, &servers), text::count(nodes.len(), "node"));
     let title = format!(
         "maint's configuration for {distribution} with {size} ({} in the control plane). Keys that are not set here \
@@ -151,7 +147,7 @@ fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
         Some(node) if node.distribution == Distribution::K3s => "k3s",
         Some(node) if node.distribution == Distribution::Talos => "Talos",
         Some(node) if is_rke2(node) => "RKE2",
-        Some(node) if node.condition(ETCD_CONDITION).is_some() => "k3s or RKE2",
+        Some(node) if node.has_voter_condition() => "k3s or RKE2",
         _ if servers.is_empty() => "a managed cluster",
         _ if facts.control_plane_pods.good().any(|pod| pod.0.is_some()) => "kubeadm",
         _ => "Kubernetes",

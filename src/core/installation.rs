@@ -14,11 +14,11 @@ use serde::Serialize;
 
 use crate::api::names;
 use crate::config::Settings;
-use crate::facts::{ConfigMap, Deployment, Lease, Listed, Observation};
+use crate::facts::{ConfigMap, Deployment, Leadership, Lease, Listed, Observation};
 use crate::state::{Published, QueryResults, VERSION};
 use crate::text;
 
-/// A Lease counts as held for this many seconds after its renewal. It allows for a hand-over and for clock skew.
+/// A Lease counts as held for at least this many seconds after its renewal. It allows for a hand-over and for clock skew.
 const LEADING_SECONDS: i64 = 120;
 /// The maximum number of names in a message.
 const MAX_NAMES: usize = 5;
@@ -239,8 +239,8 @@ fn candidates(traces: &Traces, now: Timestamp) -> BTreeMap<&str, Candidate<'_>> 
             found.entry(&deployment.metadata.namespace).or_default().deployed = true;
         }
     }
-    for Lease { metadata, renew_time, .. } in traces.leases.good() {
-        let renewed = renew_time.is_some_and(|at| now.duration_since(at).as_secs() <= LEADING_SECONDS);
+    for lease @ Lease { metadata, .. } in traces.leases.good() {
+        let renewed = lease.leader_within(LEADING_SECONDS, now) != Leadership::Vacant;
         // A node may be named `maint`.
         if renewed && metadata.name == names::LEASE && metadata.namespace != Lease::NODE_NAMESPACE {
             found.entry(&metadata.namespace).or_default().leading = true;

@@ -14,7 +14,7 @@ use crate::api::record::MaintenanceReport;
 use crate::api::{Phase, ReportKind, Trigger, Verdict};
 use crate::breaker::{self, Breaker};
 use crate::config::{Mode, Settings};
-use crate::facts::{Facts, TriState};
+use crate::facts::Facts;
 use crate::health::{self, Level};
 use crate::kured::{LockLocations, find_locks, inspect_lock};
 use crate::matrix::{CellVerdict, Matrix};
@@ -100,11 +100,9 @@ pub fn of_settings(settings: &Settings, now: Timestamp) -> Vec<Metric> {
 
 /// The halt, the nodes and kured's lock, as of one poll.
 pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Metric> {
-    let is_halted = !matches!(health::halt(facts, settings, now), Ok(None));
-    let unavailable = facts.nodes.good().filter(|node| {
-        let is_ready = node.condition("Ready").is_some_and(|ready| ready.status == TriState::True);
-        (node.is_cordoned() || !is_ready) && !settings.limits.ignore_nodes.contains(&node.metadata.name)
-    });
+    let is_halted = !facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
+    let unavailable =
+        facts.nodes.good().filter(|node| (node.is_cordoned() || !node.is_ready()) && !node.is_ignored(settings));
     let has_nodes = facts.nodes.known().is_some();
     let mut metrics = vec![
         Metric::time("poll_timestamp_seconds", "When the leader last read the nodes", has_nodes.then_some(now)),

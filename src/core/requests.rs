@@ -139,11 +139,11 @@ pub fn trigger_action(facts: &Facts, settings: &Settings) -> Result<Action, Stri
     }
 }
 
-/// Sorts nodes for a rolling reboot: workers, then control-plane and etcd nodes, then the node of maint's leader.
-pub fn sort_for_roll(nodes: &mut [&Node], leader: Option<&str>) {
+/// Sorts nodes for a rolling reboot: workers, then servers, then the node of maint's leader.
+pub fn sort_for_roll(nodes: &mut [&Node], settings: &Settings, leader: Option<&str>) {
     nodes.sort_by_cached_key(|node| {
         let name = &node.metadata.name;
-        (leader == Some(name.as_str()), node.is_control_plane() || node.is_etcd(), name.clone())
+        (leader == Some(name.as_str()), node.is_server(settings), name.clone())
     });
 }
 

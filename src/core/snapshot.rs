@@ -18,7 +18,7 @@ use crate::config::Settings;
 use crate::config::custom::CustomGate;
 use crate::facts::custom::CustomResult;
 use crate::facts::{
-    Alert, ConfigMap, DaemonSet, Facts, Listed, Observation, PersistentVolume, SOURCES, Source, SourceSpec,
+    Alert, ConfigMap, DaemonSet, Facts, Item, Listed, Observation, PersistentVolume, SOURCES, Source, SourceSpec,
 };
 use crate::gates::follow_up;
 use crate::matrix::{ApiServer, Matrix};
@@ -44,6 +44,9 @@ pub struct Snapshot {
     alerts: Listed<Alert>,
     kured_alerts: Listed<Alert>,
     custom: Vec<SavedResult>,
+    /// Older snapshots left out the values of taints.
+    #[serde(default)]
+    has_taint_values: bool,
 }
 
 /// The result of a custom gate.
@@ -136,15 +139,22 @@ impl Snapshot {
             alerts: facts.alerts,
             kured_alerts: facts.kured_alerts,
             custom: custom.collect(),
+            has_taint_values: true,
         }
     }
 
-    /// Copies the live-only results into the facts, except those of custom gates.
+    /// Copies the live-only results into the facts, except those of custom gates, and marks what was not saved.
     pub fn restore(&self, facts: &mut Facts) {
         facts.api_servers = self.api_servers.clone();
         facts.matrix = self.matrix.clone();
         facts.alerts = self.alerts.clone();
         facts.kured_alerts = self.kured_alerts.clone();
+        if let (false, Observation::Known { value: nodes, .. }) = (self.has_taint_values, &mut facts.nodes) {
+            for item in nodes {
+                let Item::Good(node) = item else { continue };
+                node.taints.iter_mut().for_each(|taint| taint.value = None);
+            }
+        }
     }
 
     /// The result of a custom gate, if the snapshot was taken with the same query.

@@ -113,10 +113,7 @@ pub fn publish(
 
 /// Returns the data of the ConfigMap `maint-state`, if it was read and exists.
 pub fn data_of<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a BTreeMap<String, String>> {
-    let own = |at: &str| at == settings.namespace || at.is_empty();
-    let mut maps = facts.config_maps.good();
-    let map = maps.find(|map| map.metadata.name == names::STATE_CONFIG_MAP && own(&map.metadata.namespace));
-    map.map(|map| &map.data)
+    facts.config_map(settings, names::STATE_CONFIG_MAP).map(|map| &map.data)
 }
 
 /// Returns the term of the last writer. The next term must be higher, even if the Lease and all Maintenances were

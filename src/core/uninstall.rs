@@ -6,7 +6,8 @@
 use jiff::Timestamp;
 
 use crate::api::record::Maintenance;
-use crate::api::{Document as _, Halt, Phase, after, is_expired};
+use crate::api::{Halt, Phase, after, is_expired};
+use crate::facts::Restriction;
 use crate::plan::FINALIZER;
 
 /// The author of the cancellations and of the halt.
@@ -47,14 +48,13 @@ pub struct Step<'a> {
     pub progress: Progress,
 }
 
-/// Plans the next step from all Maintenances and the stored halt document.
-pub fn step<'a>(records: &'a [Maintenance], halt: Option<&str>, now: Timestamp) -> Step<'a> {
-    let (own_halt, halted_by_user) = match halt.map(Halt::parse) {
-        None => (None, false),
-        Some(Ok(halt)) if is_expired(halt.until, now) => (None, false),
-        Some(Ok(halt)) if halt.by == AUTHOR => (Some(halt), false),
-        Some(_) => (None, true),
+/// Plans the next step from all Maintenances and the halt.
+pub fn step<'a>(records: &'a [Maintenance], halt: &Restriction<Halt>, now: Timestamp) -> Step<'a> {
+    let own_halt = match halt {
+        Restriction::Active(halt) if halt.by == AUTHOR => Some(halt),
+        _ => None,
     };
+    let halted_by_user = halt.is_set() && own_halt.is_none();
     let lift = own_halt.is_some().then_some(HaltChange::Lift);
     let unfinished = records.iter().find(|record| is_unfinished(record));
     let has_committed = records.iter().any(|record| record.phase().is_committed());
@@ -155,7 +155,7 @@ mod tests {
         ];
         for (runs, stored, expected) in rows {
             let records: Vec<Maintenance> = runs.split_whitespace().map(record).collect();
-            let step = step(&records, stored.as_deref(), now);
+            let step = step(&records, &Restriction::parse(stored.as_ref(), |halt: &Halt| halt.until, now), now);
             let change = match step.halt {
                 None => "",
                 Some(HaltChange::Set(_)) => "set",

@@ -78,7 +78,7 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
             Item::Good(_) => {}
             Item::Malformed(bad) => {
                 let evidence =
-                    Evidence::new(bad.object, bad.path, bad.problem.trim_start_matches("is "), "a readable field");
+                    Evidence::new(*bad.object, bad.path, bad.problem.trim_start_matches("is "), "a readable field");
                 return Ok(vec![(Reason::ObservationMalformed, evidence)]);
             }
         }

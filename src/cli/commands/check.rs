@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use maint_core::api::{Finding, GateId, Moment, SourceId, Status, Trigger, UnknownName};
 use maint_core::config::{Scope, Settings};
-use maint_core::facts::{Facts, Item, Observation};
+use maint_core::facts::{Facts, Observation};
 use maint_core::gates::{BatchEvaluation, sources_of};
 use maint_core::state::{FindingTimes, fill_since_from_request};
 
@@ -91,7 +91,7 @@ pub fn evaluate(
 /// Returns the nodes to check. Malformed nodes are included, so that their gates report the problem.
 pub fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>> {
     let known = match (&facts.nodes, node) {
-        (Observation::Known { value, .. }, _) => value.iter().filter_map(node_name).collect::<Vec<_>>(),
+        (Observation::Known { .. }, _) => facts.nodes.names().map(str::to_owned).collect::<Vec<_>>(),
         // Without a node list the name cannot be validated. The gates then report unknown.
         (_, Some(node)) => return Ok(vec![node.to_owned()]),
         (Observation::Failed { kind, detail, .. }, None) => {
@@ -107,13 +107,6 @@ pub fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>>
         None => Ok(known),
         Some(node) if known.iter().any(|one| one == node) => Ok(vec![node.to_owned()]),
         Some(node) => Err(Failure::usage(UnknownName::new("node", node, known).to_string()).into()),
-    }
-}
-
-fn node_name(item: &Item<maint_core::facts::Node>) -> Option<String> {
-    match item {
-        Item::Good(node) => Some(node.metadata.name.clone()),
-        Item::Malformed(malformed) => malformed.object.strip_prefix("Node ").map(str::to_owned),
     }
 }
 

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Document as _, Halt as HaltDocument, Phase, SourceId, Unhalt, is_expired, names};
-use maint_core::facts::Observation;
+use maint_core::api::{Halt as HaltDocument, Phase, SourceId, Unhalt, names};
+use maint_core::facts::Restriction;
 use maint_core::jiff::Timestamp;
 use serde_json::json;
 
@@ -28,18 +28,6 @@ pub struct Halt {
     who: Requester,
 }
 
-/// The cluster's current halt.
-enum HaltState {
-    /// There is no halt, or it has expired.
-    None,
-    /// An active halt.
-    Halt(HaltDocument),
-    /// A halt that cannot be parsed. It counts as active.
-    Unreadable,
-    /// The control ConfigMap could not be read.
-    Unknown,
-}
-
 impl Halt {
     /// Runs the subcommand.
     /// Fails if `--until` is in the past, or the API server rejects the write.
@@ -54,7 +42,7 @@ impl Halt {
         let before = current_halt(&session).await;
         let halt = HaltDocument { by, reason: self.reason.clone(), since, until };
         write(&session, &halt).await?;
-        if let HaltState::Halt(old) = before {
+        if let Some(Restriction::Active(old)) = before {
             terminal::stderr(&terminal::line(&format!(
                 "replaced the halt set by {} at {}: {}",
                 old.by, old.since, old.reason
@@ -92,16 +80,16 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
     let unhalt = Unhalt { by, at: session.now() };
     session.requests.unhalt(&unhalt).await.map_err(|error| explain(error, Permission::HALT))?;
     let (was, text) = match before {
-        HaltState::None => (None, "maintenance was not halted\n".to_owned()),
-        HaltState::Halt(halt) => {
+        Some(Restriction::None | Restriction::Expired(_)) => (None, "maintenance was not halted\n".to_owned()),
+        Some(Restriction::Active(halt)) => {
             let text = terminal::line(&format!(
                 "resumed; removed the halt set by {} at {}: {}",
                 halt.by, halt.since, halt.reason
             ));
             (Some(halt), text)
         }
-        HaltState::Unreadable => (None, "resumed; removed an unreadable halt\n".to_owned()),
-        HaltState::Unknown => (None, "resumed; the previous halt state could not be read\n".to_owned()),
+        Some(Restriction::Unreadable { .. }) => (None, "resumed; removed an unreadable halt\n".to_owned()),
+        None => (None, "resumed; the previous halt state could not be read\n".to_owned()),
     };
     match common.output {
         Output::Text => terminal::stdout(&text)?,
@@ -124,18 +112,9 @@ async fn write(session: &Session, halt: &HaltDocument) -> anyhow::Result<()> {
     })
 }
 
-async fn current_halt(session: &Session) -> HaltState {
-    let facts = session.facts(&[SourceId::ConfigMaps]).await;
-    if !matches!(facts.config_maps, Observation::Known { .. }) {
-        return HaltState::Unknown;
-    }
-    let map = facts.config_maps.good().find(|map| map.metadata.name == names::CONTROL_CONFIG_MAP);
-    match map.and_then(|map| map.data.get(names::CONTROL_HALT_KEY)).map(|text| HaltDocument::parse(text)) {
-        None => HaltState::None,
-        Some(Ok(halt)) if is_expired(halt.until, session.now()) => HaltState::None,
-        Some(Ok(halt)) => HaltState::Halt(halt),
-        Some(Err(_)) => HaltState::Unreadable,
-    }
+/// Returns `None` if it is unknown whether maint is halted.
+async fn current_halt(session: &Session) -> Option<Restriction<HaltDocument>> {
+    session.facts(&[SourceId::ConfigMaps]).await.halt(&session.settings, session.now()).ok()
 }
 
 /// Whether the leader has yet to pause the run.

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Document as _, Hold as HoldDocument, Phase, names};
-use maint_core::facts::Node;
+use maint_core::api::{Hold as HoldDocument, Phase, names};
+use maint_core::facts::Restriction;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
@@ -49,7 +49,7 @@ impl Hold {
         let node = session.node(&self.node).await?;
         let hold = HoldDocument { by, reason: self.reason.clone(), until };
         write(&session, &self.node, Some(&hold)).await?;
-        if let Some(Ok(old)) = current_hold(&node) {
+        if let Restriction::Active(old) | Restriction::Expired(old) = node.hold(session.now()) {
             terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.by, old.reason)))?;
         }
         let records = session.active_of(&self.node).await;
@@ -75,14 +75,14 @@ impl Release {
         let node = session.node(&self.node).await?;
         write(&session, &self.node, None).await?;
         let name = &self.node;
-        let (was, text) = match current_hold(&node) {
-            None => (None, format!("{name} was not on hold\n")),
-            Some(Ok(hold)) => {
+        let (was, text) = match node.hold(session.now()) {
+            Restriction::None => (None, format!("{name} was not on hold\n")),
+            Restriction::Active(hold) | Restriction::Expired(hold) => {
                 let text =
                     terminal::line(&format!("released {name}; removed the hold set by {}: {}", hold.by, hold.reason));
                 (Some(hold), text)
             }
-            Some(Err(())) => (None, format!("released {name}; removed an unreadable hold\n")),
+            Restriction::Unreadable { .. } => (None, format!("released {name}; removed an unreadable hold\n")),
         };
         match common.output {
             Output::Text => terminal::stdout(&text)?,
@@ -103,12 +103,6 @@ async fn write(session: &Session, node: &str, hold: Option<&HoldDocument>) -> an
         WriteError::NotFound(_) => conflict(format!("node {node} no longer exists")),
         error => explain(error, Permission::HOLD),
     })
-}
-
-/// The node's hold, if any. `Err` if it cannot be parsed.
-fn current_hold(node: &Node) -> Option<Result<HoldDocument, ()>> {
-    let text = node.metadata.annotations.get(names::ANNOTATION_HOLD)?;
-    Some(HoldDocument::parse(text).map_err(|_| ()))
 }
 
 /// Describes the hold and its effect on each unfinished run.

@@ -209,13 +209,7 @@ fn lock_locations(facts: &Facts) -> anyhow::Result<Vec<LockLocation>> {
 /// The names of all nodes, including malformed ones.
 fn nodes(facts: &Facts) -> anyhow::Result<BTreeSet<&str>> {
     match &facts.nodes {
-        Observation::Known { value, .. } => Ok(value
-            .iter()
-            .filter_map(|item| match item {
-                Item::Good(node) => Some(node.metadata.name.as_str()),
-                Item::Malformed(bad) => bad.object.strip_prefix("Node "),
-            })
-            .collect()),
+        Observation::Known { .. } => Ok(facts.nodes.names().collect()),
         Observation::Failed { kind, detail, .. } => Err(unknown(format!("cannot list nodes ({kind}): {detail}"))),
         _ => Err(unknown("cannot list nodes".to_owned())),
     }

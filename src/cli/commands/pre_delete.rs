@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use maint_core::api::{SourceId, names};
-use maint_core::facts::Observation;
+use maint_core::api::SourceId;
 use maint_core::uninstall::{self, AUTHOR, HaltChange, Progress};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -57,16 +56,14 @@ impl PreDelete {
 /// Reads the halt and the runs, and performs one step.
 async fn advance(session: &Session) -> anyhow::Result<Progress> {
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
-    ensure!(matches!(facts.config_maps, Observation::Known { .. }), "cannot read whether maint is halted");
-    let control = facts.config_maps.good().find(|map| map.metadata.name == names::CONTROL_CONFIG_MAP);
-    let halt = control.and_then(|map| map.data.get(names::CONTROL_HALT_KEY));
+    let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
     let (records, malformed) = match session.records.all(true).await {
         // Without the CRD there are no runs.
         Err(WriteError::NotFound(_)) => return Ok(Progress::Ready),
         listed => listed.context("cannot list the runs")?,
     };
     ensure!(malformed.is_empty(), "cannot read {}", malformed.join("; "));
-    let step = uninstall::step(&records, halt.map(String::as_str), session.now());
+    let step = uninstall::step(&records, &halt, session.now());
     match &step.halt {
         Some(HaltChange::Set(halt)) => session.requests.halt(Some(&serde_json::to_value(halt)?)).await?,
         Some(HaltChange::Lift) => session.requests.halt(None).await?,

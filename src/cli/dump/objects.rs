@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use maint_core::api::names;
-use maint_core::facts::{FailureKind, SOURCES, SourceSpec};
+use maint_core::facts::{FailureKind, ObjectName, SOURCES, SourceSpec};
 use maint_core::snapshot::Snapshot;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
@@ -60,12 +60,9 @@ impl Object {
     }
 
     /// `Kind namespace/name`
-    pub fn describe(&self, kind: &str) -> String {
-        match (&*self.namespace, &*self.name) {
-            (_, "") => format!("{kind} without a name"),
-            ("", name) => format!("{kind} {name}"),
-            (namespace, name) => format!("{kind} {namespace}/{name}"),
-        }
+    pub fn describe(&self, kind: &str) -> ObjectName {
+        let [namespace, name] = [&*self.namespace, &*self.name].map(|part| Some(part).filter(|part| !part.is_empty()));
+        ObjectName::new(kind, namespace, name)
     }
 
     /// The document without what depends on the command that saved it.

@@ -228,7 +228,7 @@ pub(super) fn item<S: Source>(spec: &SourceSpec, object: &Object) -> Item<S> {
         return S::item(&object.value());
     }
     Item::Malformed(Malformed {
-        object: object.describe(spec.kind),
+        object: object.describe(spec.kind).into(),
         path: "apiVersion".to_owned(),
         problem: format!("is {}, expected {}", object.api_version, spec.api_version()),
     })

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use maint_core::api::names;
-use maint_core::facts::{Listed, Node, Observation, TriState};
+use maint_core::facts::{Listed, Node, NodeReadiness, Observation};
 use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Shape, diagnose};
 use maint_core::matrix::history::path_histories;
 use maint_core::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
@@ -245,8 +245,8 @@ fn path_count(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> 
 }
 
 fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagnosis {
-    let known = |node: &'_ Node| node.condition("Ready").map(|ready| ready.status == TriState::True);
-    let ready = sweeps.nodes.good().filter_map(|node| Some((node.metadata.name.as_str(), known(node)?))).collect();
+    let reported = sweeps.nodes.good().filter(|node| node.readiness() != NodeReadiness::Unreported);
+    let ready = reported.map(|node| (node.metadata.name.as_str(), node.is_ready())).collect();
     let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
     let partial = matrix.cells.len() < matrix.servers.len() * matrix.nodes.len();
     diagnose(&matrix.cells, &Context { ready, histories: courses, partial })

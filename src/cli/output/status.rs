@@ -6,8 +6,8 @@ mod text;
 
 use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Status, Time, VerifiedBoot, is_expired, names};
-use maint_core::facts::Node;
+use maint_core::api::{Document, Halt, Lenient, Phase, Status, Time, VerifiedBoot, names};
+use maint_core::facts::{Leadership, Node, Restriction};
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
 use maint_core::kured::{Gating, gating};
 use maint_core::report::{FindingReport, findings};
@@ -165,11 +165,11 @@ impl StatusReport {
                 Level::Attention if health.find(ProblemKind::RunHeld).is_some() => StatusVerdict::Held,
                 Level::Attention => StatusVerdict::Failed,
             },
-            halt: health::halt(facts, settings, now).ok().flatten(),
+            halt: if let Ok(Restriction::Active(halt)) = facts.halt(settings, now) { Some(halt) } else { None },
             leader: lease.known().map(|lease| Leader {
                 holder: lease.holder.clone(),
                 renewed: lease.renew_time,
-                alive: health::is_leading(lease, settings, now),
+                alive: matches!(lease.leader(settings, now), Leadership::Held(_)),
             }),
             windows: context::schedule(input),
             kured: gating(facts, settings, now).0,
@@ -208,14 +208,13 @@ fn cordoned_by(node: &Node, records: &[Maintenance]) -> Option<String> {
 }
 
 fn hold(node: &Node, now: Timestamp) -> Option<String> {
-    let text = node.metadata.annotations.get(names::ANNOTATION_HOLD)?;
-    match Hold::parse(text) {
-        Ok(hold) if is_expired(hold.until, now) => None,
-        Ok(hold) => {
+    match node.hold(now) {
+        Restriction::None | Restriction::Expired(_) => None,
+        Restriction::Active(hold) => {
             let until = hold.until.map(|until| format!(" until {until}")).unwrap_or_default();
             Some(format!("{}{until}: {}", hold.by, hold.reason))
         }
-        Err(_) => Some("unreadable, treated as on hold".to_owned()),
+        Restriction::Unreadable { .. } => Some("unreadable, treated as on hold".to_owned()),
     }
 }
 

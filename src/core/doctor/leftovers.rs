@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
-use crate::facts::{KuredPod, Node};
+use crate::facts::{KuredPod, Node, TaintEffect};
 use crate::kured::lock::Lock;
 use crate::kured::{Flag, LockLocations, Window, find_locks_in};
 
@@ -21,7 +21,6 @@ pub(super) const FAMILY: Family = Family {
 
 /// The taint that kured's documentation suggests.
 const SUGGESTED_TAINT: &str = "weave.works/kured-node-reboot";
-const PREFER_NO_SCHEDULE: &str = "PreferNoSchedule";
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -109,7 +108,7 @@ fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results
         .and_then(|flags| flags.text(Flag::PreferNoScheduleTaint).ok())
         .filter(|key| !key.is_empty())
         .unwrap_or_else(|| SUGGESTED_TAINT.to_owned());
-    if !node.taints.iter().any(|taint| taint.key == key && taint.effect == PREFER_NO_SCHEDULE) {
+    if !node.taints.iter().any(|taint| taint.key == key && taint.effect == TaintEffect::PreferNoSchedule) {
         return;
     }
     let closed =
@@ -125,6 +124,6 @@ fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
             .with(Evidence::new(format!("Node {name}"), "spec.taints", &key, "absent"))
-            .help(format!("kubectl taint node {name} {key}:{PREFER_NO_SCHEDULE}-")),
+            .help(format!("kubectl taint node {name} {key}:{}-", TaintEffect::PreferNoSchedule)),
     );
 }

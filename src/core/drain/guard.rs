@@ -5,7 +5,6 @@
 
 use jiff::Timestamp;
 
-use super::pinning::volumes_of;
 use super::rules::Treatment;
 use super::view::{DrainView, PodEntry, current};
 use super::wait::WaitReason;
@@ -72,7 +71,7 @@ fn workload_name(pod: &Pod) -> Option<&str> {
 
 /// Whether a replacement could become Ready while this pod runs. It could not mount a volume that this pod holds.
 pub(super) fn is_replaceable(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
-    entry.guarded && !entry.pinned && !volumes_of(entry.pod, view.facts).any(|volume| volume.exclusive)
+    entry.guarded && !entry.pinned && !view.facts.volumes_of(entry.pod).any(|volume| volume.exclusive)
 }
 
 /// The workload's pods among `pods` that are not on the node and are neither finished nor terminating.

@@ -9,7 +9,6 @@ use super::budgets::{EvictionCheck, check_eviction, count_disruptions, exceeded_
 use super::eviction::EvictionQueue;
 use super::guard;
 use super::operator::Operator;
-use super::pinning::volumes_of;
 use super::view::{DrainView, PodEntry};
 use super::waves::WaveKind;
 use crate::api::after;
@@ -33,7 +32,7 @@ impl ReturnCause {
         let is_recreated = pod.controller.is_some() && !pod.is_controlled_by("InstanceManager");
         if is_bound {
             Some(Self::NodeName)
-        } else if !is_recreated || !pod.placement.tolerates_cordon {
+        } else if !is_recreated || !pod.placement.tolerates_cordon() {
             None
         } else if is_pinned {
             Some(Self::PinnedToleration)
@@ -143,7 +142,9 @@ fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<
     let is_manager = |other: &PodEntry<'_>| {
         other.operator == Some(Operator::Longhorn) && other.wave().is_some_and(|wave| wave.kind == WaveKind::Storage)
     };
-    let volume = volumes_of(entry.pod, view.facts)
+    let volume = view
+        .facts
+        .volumes_of(entry.pod)
         .find(|volume| volume.exclusive && volume.csi_driver.as_deref() == Some(PersistentVolume::LONGHORN_DRIVER))?;
     view.to_evict().any(is_manager).then(|| {
         format!("its Longhorn volume {} would stay attached, so the instance manager could not be evicted", volume.name)

@@ -14,9 +14,7 @@ use super::rules::Treatment;
 use super::waves::Wave;
 use crate::api::Action;
 use crate::config::{Settings, Then};
-use crate::facts::{
-    Facts, Item, Listed, Node, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet, TriState,
-};
+use crate::facts::{Facts, Item, Listed, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet};
 
 /// The parameters of a [`DrainView`].
 #[derive(Debug, Clone, Copy)]
@@ -223,15 +221,10 @@ impl<'a> Budgets<'a> {
                 for item in items {
                     match item {
                         Item::Good(budget) => budgets.good.push(budget),
-                        Item::Malformed(bad) => {
-                            let place = bad.object.split_once(' ').and_then(|(_, name)| name.split_once('/'));
-                            match place {
-                                Some((namespace, _)) => {
-                                    drop(budgets.malformed.insert(namespace.to_owned(), bad.to_string()));
-                                }
-                                None => budgets.unknown = Some(bad.to_string()),
-                            }
-                        }
+                        Item::Malformed(bad) => match &bad.object.namespace {
+                            Some(namespace) => drop(budgets.malformed.insert(namespace.clone(), bad.to_string())),
+                            None => budgets.unknown = Some(bad.to_string()),
+                        },
                     }
                 }
             }
@@ -331,8 +324,7 @@ impl<'a> DrainView<'a> {
             });
         }
         entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
-        let silent = |node: &Node| node.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
-        let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(silent);
+        let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(|node| !node.is_ready());
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
             // Unscheduled pods only improve messages. They affect no decision.
             |_| Vec::new(),

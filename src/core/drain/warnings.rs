@@ -94,7 +94,7 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     if let Some(cause) = entry.returns {
         let kind = if cause == ReturnCause::NodeName { WarningKind::NodeName } else { WarningKind::ToleratesCordon };
         warn(kind, format!("{cause}; it is evicted once, and the reboot stops a replacement on this node"));
-    } else if !pod.placement.pinned_to.is_empty() && pod.placement.pinned_to.iter().all(|name| name == node) {
+    } else if pod.placement.names_only(node) {
         warn(WarningKind::Pinned, "can run only on this node and is down until the node returns".to_owned());
     }
     if !pod.placement.empty_dirs.is_empty() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{FailureKind, Fields, Item, Listed, Malformed, Observation};
+use super::{FailureKind, Fields, Item, Listed, Malformed, ObjectName, Observation};
 
 /// A firing alert.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -59,13 +59,14 @@ impl Alert {
         let is_prometheus = value.get("metric").is_some();
         let labels = if is_prometheus { value.get("metric") } else { value.get("labels") };
         let name = labels.and_then(|labels| labels.get("alertname")).and_then(Value::as_str);
-        let object = format!("Alert {}", name.unwrap_or("without a name"));
         let read = |root: Fields<'_>| {
             if is_prometheus { Self::from_prometheus(&root) } else { Self::from_alertmanager(&root) }
         };
-        match Fields::root(&object, value).and_then(read) {
+        match Fields::root("Alert", value).and_then(read) {
             Ok(alert) => Item::Good(alert),
-            Err(malformed) => Item::Malformed(malformed),
+            Err(malformed) => {
+                Item::Malformed(Malformed { object: ObjectName::new("Alert", None, name).into(), ..malformed })
+            }
         }
     }
 

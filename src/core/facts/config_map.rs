@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Facts, Fields, Malformed, Metadata};
 use crate::api::SourceId;
+use crate::config::Settings;
 
 /// A ConfigMap.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +14,14 @@ pub struct ConfigMap {
     pub metadata: Metadata,
     /// `data`
     pub data: BTreeMap<String, String>,
+}
+
+impl Facts {
+    /// One of maint's ConfigMaps. A dump can contain those of other namespaces; one without a namespace counts as maint's.
+    pub fn config_map(&self, settings: &Settings, name: &str) -> Option<&ConfigMap> {
+        let is_own = |namespace: &str| namespace == settings.namespace || namespace.is_empty();
+        self.config_maps.good().find(|map| map.metadata.name == name && is_own(&map.metadata.namespace))
+    }
 }
 
 impl Source for ConfigMap {

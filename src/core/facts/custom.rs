@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::source::object_name;
-use super::{Fields, Malformed, Metadata, Namespaces, Observation, Source, SourceSpec};
+use super::{Fields, Malformed, Metadata, Namespaces, ObjectName, Observation, Source, SourceSpec};
 use crate::api::{CustomId, Evidence, Policy, Reason, SourceId};
 use crate::config::Settings;
 use crate::config::custom::{Cel, CustomGate, Expect, Http, PromQl};
@@ -44,7 +43,7 @@ pub struct AnyObject {
 impl AnyObject {
     /// `Kind namespace/name`
     pub fn name(&self, kind: &str) -> String {
-        object_name(kind, &self.value)
+        ObjectName::of(kind, &self.value).to_string()
     }
 }
 

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
+use crate::config::Settings;
 
 /// A Lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,9 +20,37 @@ pub struct Lease {
     pub duration_seconds: Option<i64>,
 }
 
+/// What maint's Lease says about its leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Leadership<'a> {
+    /// The replica with this identity renews the Lease.
+    Held(&'a str),
+    /// The Lease was just released. Another replica takes it within seconds.
+    Changing,
+    /// No replica renews it.
+    Vacant,
+}
+
 impl Lease {
     /// Namespace of the kubelets' leases.
     pub const NODE_NAMESPACE: &'static str = "kube-node-lease";
+
+    /// The leader. As in the election, a renewal lasts for the longer of the Lease's and the configured duration.
+    pub fn leader(&self, settings: &Settings, now: Timestamp) -> Leadership<'_> {
+        self.leader_within(settings.election.lease_seconds.into(), now)
+    }
+
+    /// Like [`Self::leader`], with `seconds` in place of the configured duration.
+    pub fn leader_within(&self, seconds: i64, now: Timestamp) -> Leadership<'_> {
+        let limit = self.duration_seconds.unwrap_or_default().max(seconds);
+        if self.renew_time.is_none_or(|renewed| now.duration_since(renewed).as_secs() > limit) {
+            Leadership::Vacant
+        } else if self.holder.is_empty() {
+            Leadership::Changing
+        } else {
+            Leadership::Held(&self.holder)
+        }
+    }
 }
 
 impl Source for Lease {
@@ -46,5 +75,32 @@ impl Source for Lease {
             renew_time: spec.map_or(Ok(None), |spec| spec.optional_time("renewTime"))?,
             duration_seconds: spec.map_or(Ok(None), |spec| spec.optional_i64("leaseDurationSeconds"))?,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::after;
+
+    #[test]
+    fn a_renewal_lasts_for_the_longer_duration() {
+        let (now, mut settings) = (Timestamp::UNIX_EPOCH, Settings::default());
+        settings.election.lease_seconds = 30;
+        // The holder, the Lease's duration, and the age of the renewal.
+        let rows = [
+            ("a", Some(15), Some(30), Leadership::Held("a")),
+            ("a", None, Some(31), Leadership::Vacant),
+            ("a", Some(200), Some(200), Leadership::Held("a")),
+            ("a", Some(200), Some(201), Leadership::Vacant),
+            ("a", Some(200), None, Leadership::Vacant),
+            ("", Some(1), Some(30), Leadership::Changing),
+            ("", Some(1), Some(31), Leadership::Vacant),
+        ];
+        for (holder, duration_seconds, age, expected) in rows {
+            let renew_time = age.map(|age: i64| after(now, -age));
+            let lease = Lease { metadata: Metadata::default(), holder: holder.into(), renew_time, duration_seconds };
+            assert_eq!(lease.leader(&settings, now), expected, "{lease:?}");
+        }
     }
 }

@@ -1,8 +1,10 @@
 //! Nodes.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Item, Listed, Malformed, Metadata, PodRequirements, Resources};
-use crate::api::{Document, Owner, SourceId, names};
+use super::{Condition, Fields, Item, Listed, Malformed, Metadata, Resources, TriState};
+use crate::api::{Document, Lenient, Owner, SourceId, names};
+use crate::config::Settings;
+use crate::selector::LabelSelector;
 
 /// A Node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,13 +46,38 @@ pub enum Distribution {
     Other,
 }
 
+/// What a node's Ready condition says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NodeReadiness {
+    /// It is True.
+    Ready,
+    /// It is False or Unknown.
+    NotReady,
+    /// The node has no such condition.
+    Unreported,
+}
+
+crate::api::names! {
+    /// The effect of a taint.
+    TaintEffect, "taint effect", {
+        /// The scheduler places only pods that tolerate the taint.
+        NoSchedule = "NoSchedule",
+        /// The scheduler prefers other nodes.
+        PreferNoSchedule = "PreferNoSchedule",
+        /// Running pods that do not tolerate the taint are also evicted.
+        NoExecute = "NoExecute",
+    }
+}
+
 /// A taint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Taint {
     /// `key`
     pub key: String,
+    /// `value`, or empty if it is not set. `None` if an older snapshot did not save it.
+    pub value: Option<String>,
     /// `effect`
-    pub effect: String,
+    pub effect: Lenient<TaintEffect>,
     /// `timeAdded`, which the controller manager sets on its own taints.
     pub added: Option<jiff::Timestamp>,
 }
@@ -63,6 +90,9 @@ impl Node {
 
     /// Taint that accompanies `spec.unschedulable` (node lifecycle controller).
     pub const UNSCHEDULABLE_TAINT: &'static str = "node.kubernetes.io/unschedulable";
+
+    /// The condition that k3s and RKE2 write on the nodes with an etcd member.
+    pub const VOTER_CONDITION: &'static str = "EtcdIsVoter";
 
     /// The condition of a type.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
@@ -79,13 +109,28 @@ impl Node {
         self.unschedulable || self.taints.iter().any(|taint| taint.key == Self::UNSCHEDULABLE_TAINT)
     }
 
-    /// Whether the node's taints and labels allow a pod with these requirements.
-    pub fn admits(&self, demand: &PodRequirements) -> bool {
-        let is_tolerated = |taint: &Taint| {
-            taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)
-        };
-        self.taints.iter().all(is_tolerated)
-            && demand.node_selector.iter().all(|(key, value)| self.metadata.labels.get(key) == Some(value))
+    /// Whether the node's labels match one of the terms of a node affinity. Without terms, every node matches.
+    pub fn matches_any(&self, terms: &[LabelSelector]) -> bool {
+        terms.is_empty() || terms.iter().any(|term| term.matches(&self.metadata.labels))
+    }
+
+    /// What the Ready condition says.
+    pub fn readiness(&self) -> NodeReadiness {
+        match self.condition("Ready") {
+            Some(ready) if ready.status == TriState::True => NodeReadiness::Ready,
+            Some(_) => NodeReadiness::NotReady,
+            None => NodeReadiness::Unreported,
+        }
+    }
+
+    /// Whether the node is known to be Ready.
+    pub fn is_ready(&self) -> bool {
+        self.readiness() == NodeReadiness::Ready
+    }
+
+    /// Whether the node is known to be not Ready, which explains other failures on it.
+    pub fn is_down(&self) -> bool {
+        self.readiness() == NodeReadiness::NotReady
     }
 
     /// Whether its role label makes it a control-plane node; its value does not matter.
@@ -97,9 +142,35 @@ impl Node {
     pub fn is_etcd(&self) -> bool {
         self.metadata.labels.contains_key(names::LABEL_ETCD)
     }
+
+    /// Whether k3s or RKE2 reports the status of an etcd member on the node.
+    pub fn has_voter_condition(&self) -> bool {
+        self.condition(Self::VOTER_CONDITION).is_some()
+    }
+
+    /// Whether it is a control-plane node, or an etcd member by its label, its condition or the settings.
+    pub fn is_server(&self, settings: &Settings) -> bool {
+        self.is_control_plane()
+            || self.is_etcd()
+            || self.has_voter_condition()
+            || settings.control_plane.etcd_members.contains(&self.metadata.name)
+    }
+
+    /// Whether the node is in `ignore_nodes`. A server is never ignored.
+    pub fn is_ignored(&self, settings: &Settings) -> bool {
+        settings.limits.ignore_nodes.contains(&self.metadata.name) && !self.is_server(settings)
+    }
 }
 
 impl Listed<Node> {
+    /// The names of the nodes, including malformed ones. Empty if the list is unknown.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.known().into_iter().flatten().map(|item| match item {
+            Item::Good(node) => node.metadata.name.as_str(),
+            Item::Malformed(malformed) => malformed.object.short(),
+        })
+    }
+
     /// The node of this name, unless it is missing or malformed. The API lists nodes by name, which makes this fast.
     pub fn named(&self, name: &str) -> Option<&Node> {
         let items = self.known()?;
@@ -157,7 +228,8 @@ fn distribution(info: &Fields<'_>) -> Result<Distribution, Malformed> {
 fn taint(entry: &Fields<'_>) -> Result<Taint, Malformed> {
     Ok(Taint {
         key: entry.str("key")?.to_owned(),
-        effect: entry.str("effect")?.to_owned(),
+        value: Some(entry.optional_str("value")?.unwrap_or_default().to_owned()),
+        effect: entry.str("effect")?.into(),
         added: entry.optional_time("timeAdded")?,
     })
 }
@@ -183,4 +255,49 @@ fn unschedulable_manager(metadata: &Fields<'_>) -> Result<Option<String>, Malfor
         }
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn node(labels: &Value, conditions: &Value) -> Node {
+        let document = json!({"metadata": {"name": "n1", "labels": labels}, "spec": {},
+            "status": {"conditions": conditions, "nodeInfo": {"bootID": "b"}}});
+        Node::decode(&Fields::root("Node", &document).expect("an object")).expect("a valid node")
+    }
+
+    #[test]
+    fn a_server_is_never_ignored() {
+        // The labels, the conditions, and the declared etcd member.
+        let rows = [
+            (json!({}), json!([]), "n2", false),
+            (json!({names::LABEL_CONTROL_PLANE: ""}), json!([]), "n2", true),
+            (json!({names::LABEL_ETCD: "true"}), json!([]), "n2", true),
+            (json!({}), json!([{"type": "EtcdIsVoter", "status": "False"}]), "n2", true),
+            (json!({}), json!([]), "n1", true),
+        ];
+        for (labels, conditions, member, is_server) in rows {
+            let (node, mut settings) = (node(&labels, &conditions), Settings::default());
+            settings.control_plane.etcd_members = vec![member.to_owned()];
+            assert!(!node.is_ignored(&settings));
+            settings.limits.ignore_nodes = vec!["n1".to_owned()];
+            assert_eq!((node.is_server(&settings), node.is_ignored(&settings)), (is_server, !is_server), "{node:?}");
+        }
+    }
+
+    #[test]
+    fn a_node_without_the_condition_is_neither_ready_nor_down() {
+        for (kind, status, expected) in [
+            ("Ready", "True", (true, false)),
+            ("Ready", "False", (false, true)),
+            ("Ready", "Unknown", (false, true)),
+            ("Other", "True", (false, false)),
+        ] {
+            let node = node(&json!({}), &json!([{"type": kind, "status": status}]));
+            assert_eq!((node.is_ready(), node.is_down()), expected, "{kind} {status}");
+        }
+    }
 }

@@ -1,7 +1,10 @@
 //! The result of reading a source: known, absent, failed or not requested.
 
+use std::fmt;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// The result of reading one source.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -106,10 +109,75 @@ pub enum Item<T> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{object}: {path} {problem}")]
 pub struct Malformed {
-    /// `Kind namespace/name`, as far as they could be read.
-    pub object: String,
+    /// The object.
+    pub object: Box<ObjectName>,
     /// Path of the field.
     pub path: String,
     /// The problem, such as `is missing` or `is a number, expected a string`.
     pub problem: String,
+}
+
+/// Identifies an object, as far as it could be read. It is displayed and stored as `Kind namespace/name`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", from = "String")]
+pub struct ObjectName {
+    /// The kind.
+    pub kind: String,
+    /// The namespace. `None` also without a name.
+    pub namespace: Option<String>,
+    /// The name.
+    pub name: Option<String>,
+}
+
+impl ObjectName {
+    const NO_NAME: &'static str = "without a name";
+
+    /// An object with the parts that are known.
+    pub fn new(kind: &str, namespace: Option<&str>, name: Option<&str>) -> Self {
+        Self { kind: kind.to_owned(), namespace: name.and(namespace).map(str::to_owned), name: name.map(str::to_owned) }
+    }
+
+    /// The object in a document.
+    pub fn of(kind: &str, document: &Value) -> Self {
+        let part = |key: &str| document.get("metadata")?.get(key)?.as_str();
+        Self::new(kind, part("namespace"), part("name"))
+    }
+
+    /// Whether the object has this name.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.name.as_deref() == Some(name)
+    }
+
+    /// Whether the object is in this namespace, or its namespace is unknown.
+    pub fn may_be_in(&self, namespace: &str) -> bool {
+        self.namespace.as_deref().is_none_or(|own| own == namespace || own.is_empty())
+    }
+
+    /// The name, or a phrase in its place that is no valid name.
+    pub fn short(&self) -> &str {
+        self.name.as_deref().unwrap_or(Self::NO_NAME)
+    }
+}
+
+impl fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.namespace {
+            Some(namespace) => write!(f, "{} {namespace}/{}", self.kind, self.short()),
+            None => write!(f, "{} {}", self.kind, self.short()),
+        }
+    }
+}
+
+impl From<ObjectName> for String {
+    fn from(object: ObjectName) -> Self {
+        object.to_string()
+    }
+}
+
+/// Reads the stored form. Snapshots store only alerts this way, which have no namespace.
+impl From<String> for ObjectName {
+    fn from(text: String) -> Self {
+        let (kind, name) = text.split_once(' ').unwrap_or((&text, Self::NO_NAME));
+        Self::new(kind, None, Some(name).filter(|name| *name != Self::NO_NAME))
+    }
 }

@@ -14,7 +14,7 @@ fn refresh<T>(known: &mut Observation<T>, newer: Observation<T>) {
 fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
     let is_it = |item: &Item<Node>| match item {
         Item::Good(node) => node.metadata.name == name,
-        Item::Malformed(bad) => bad.object == format!("Node {name}"),
+        Item::Malformed(bad) => bad.object.is_named(name),
     };
     match (known, newer) {
         (Observation::Known { value: known, .. }, Observation::Known { value: newer, .. }) => {

@@ -1,14 +1,16 @@
 //! Pods, and the sources that list them.
 
+mod constraints;
 mod diagnosis;
 mod placement;
 
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, OwnerReference, PodRequirements, TriState};
+use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, TriState};
 use crate::api::{SourceId, names};
 
+pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use placement::{EmptyDir, Placement};
 
@@ -48,8 +50,8 @@ pub struct Pod {
     pub deletion_grace_seconds: Option<i64>,
     /// The pod's ties to its node.
     pub placement: Placement,
-    /// The pod's scheduling requirements. `None` if they cannot be parsed.
-    pub demand: Option<PodRequirements>,
+    /// The pod's effective requests. `None` if they cannot be parsed.
+    pub requests: Option<Resources>,
     /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
     pub restarts_always: bool,
     /// Why the pod is not running, or why it failed before.
@@ -241,7 +243,7 @@ impl Source for Pod {
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.unwrap_or(DEFAULT_GRACE_SECONDS),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
             placement: Placement::of(&spec)?,
-            demand: PodRequirements::of(&spec).ok(),
+            requests: Resources::requested_by(&spec).ok(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             diagnosis: Diagnosis::of(&status)?,
         })

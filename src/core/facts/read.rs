@@ -10,12 +10,14 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::trace::Trace;
-use super::{Malformed, SharedString};
+use super::{Malformed, ObjectName, SharedString};
 
 /// An object inside a document, with its path.
 #[derive(Debug, Clone)]
 pub struct Fields<'a> {
-    object: &'a str,
+    kind: &'a str,
+    /// The entire document.
+    document: &'a Value,
     path: String,
     map: &'a Map<String, Value>,
     /// Records what is read, for a snapshot. Every reader must pass the values that it uses to [`Self::read`].
@@ -23,10 +25,10 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Returns the document's root. `object` names the document in errors.
+    /// Returns the document's root. Errors name the document by `kind` and its metadata.
     /// Fails if the value is not an object.
-    pub fn root(object: &'a str, value: &'a Value) -> Result<Self, Malformed> {
-        Self::of(object, String::new(), value)
+    pub fn root(kind: &'a str, value: &'a Value) -> Result<Self, Malformed> {
+        Self::of(kind, value, String::new(), value)
     }
 
     /// Like [`Self::root`], but records every value that is read.
@@ -42,13 +44,17 @@ impl<'a> Fields<'a> {
     }
 
     fn child(&self, path: String, value: &'a Value) -> Result<Self, Malformed> {
-        Ok(Self { trace: self.trace, ..Self::of(self.object, path, self.read(value))? })
+        Ok(Self { trace: self.trace, ..Self::of(self.kind, self.document, path, self.read(value))? })
     }
 
-    fn of(object: &'a str, path: String, value: &'a Value) -> Result<Self, Malformed> {
+    fn of(kind: &'a str, document: &'a Value, path: String, value: &'a Value) -> Result<Self, Malformed> {
         match value {
-            Value::Object(map) => Ok(Self { object, path, map, trace: None }),
-            other => Err(Malformed { object: object.to_owned(), path, problem: type_mismatch(other, "an object") }),
+            Value::Object(map) => Ok(Self { kind, document, path, map, trace: None }),
+            other => Err(Malformed {
+                object: ObjectName::of(kind, document).into(),
+                path,
+                problem: type_mismatch(other, "an object"),
+            }),
         }
     }
 
@@ -58,7 +64,11 @@ impl<'a> Fields<'a> {
 
     /// An error at `key`, for checks that the typed readers do not cover.
     pub fn malformed(&self, key: &str, problem: impl Into<String>) -> Malformed {
-        Malformed { object: self.object.to_owned(), path: self.path_of(key), problem: problem.into() }
+        Malformed {
+            object: ObjectName::of(self.kind, self.document).into(),
+            path: self.path_of(key),
+            problem: problem.into(),
+        }
     }
 
     /// Deserializes the entire object. A snapshot does not keep what is only read this way.
@@ -230,7 +240,7 @@ mod tests {
     #[test]
     fn distinguishes_missing_null_and_wrong_types() {
         let document = json!({"spec": {"null": null, "text": "x", "flag": false}});
-        let root = Fields::root("Node a", &document).expect("an object");
+        let root = Fields::root("Node", &document).expect("an object");
         let spec = root.object("spec").expect("there");
         assert_eq!(spec.optional_bool("flag"), Ok(Some(false)));
         assert_eq!(spec.optional_bool("missing"), Ok(None));

@@ -1,6 +1,5 @@
 //! CPU and memory: the capacity of a node and the requests of a pod.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use super::{Fields, Malformed};
@@ -22,6 +21,23 @@ impl Resources {
             None => Ok(0),
         };
         Ok(Self { millicores: read("cpu", 1e3)?, bytes: read("memory", 1.0)? })
+    }
+
+    /// The effective requests of a pod's `spec`, as the scheduler calculates them.
+    pub(super) fn requested_by(spec: &Fields<'_>) -> Result<Self, Malformed> {
+        // Init containers run in sequence, each alongside the sidecars that started before it.
+        let (mut long_running, mut peak) = (Self::default(), requests(spec)?);
+        for container in spec.objects("initContainers")? {
+            let concurrent = long_running.combine(requests(&container)?, u64::saturating_add);
+            peak = peak.combine(concurrent, u64::max);
+            if container.optional_str("restartPolicy")? == Some("Always") {
+                long_running = concurrent;
+            }
+        }
+        for container in spec.objects("containers")? {
+            long_running = long_running.combine(requests(&container)?, u64::saturating_add);
+        }
+        Ok(long_running.combine(peak, u64::max).combine(resource_list(spec, "overhead")?, u64::saturating_add))
     }
 
     /// Applies `combine` to the two CPU amounts and to the two memory amounts.
@@ -58,44 +74,6 @@ fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     (value >= 0.0).then(|| value.round() as u64)
 }
 
-/// The scheduling requirements of a pod.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct PodRequirements {
-    /// The effective requests, as the scheduler calculates them.
-    pub requests: Resources,
-    /// `spec.nodeSelector`
-    pub node_selector: BTreeMap<String, String>,
-    /// Keys of the taints that the pod tolerates without a time limit. An empty key matches every taint.
-    pub tolerated: Vec<String>,
-}
-
-impl PodRequirements {
-    /// Reads a pod's `spec`.
-    pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
-        // Init containers run in sequence, each alongside the sidecars that started before it.
-        let (mut long_running, mut peak) = (Resources::default(), requests(spec)?);
-        for container in spec.objects("initContainers")? {
-            let concurrent = long_running.combine(requests(&container)?, u64::saturating_add);
-            peak = peak.combine(concurrent, u64::max);
-            if container.optional_str("restartPolicy")? == Some("Always") {
-                long_running = concurrent;
-            }
-        }
-        for container in spec.objects("containers")? {
-            long_running = long_running.combine(requests(&container)?, u64::saturating_add);
-        }
-        let mut tolerated = Vec::new();
-        for toleration in spec.objects("tolerations")? {
-            if toleration.optional_i64("tolerationSeconds")?.is_none() {
-                tolerated.push(toleration.optional_str("key")?.unwrap_or_default().to_owned());
-            }
-        }
-        let requests =
-            long_running.combine(peak, u64::max).combine(resource_list(spec, "overhead")?, u64::saturating_add);
-        Ok(Self { requests, node_selector: spec.string_map("nodeSelector")?, tolerated })
-    }
-}
-
 fn requests(of: &Fields<'_>) -> Result<Resources, Malformed> {
     of.optional_object("resources")?.map_or(Ok(Resources::default()), |resources| resource_list(&resources, "requests"))
 }
@@ -129,7 +107,7 @@ mod tests {
         sidecar["restartPolicy"] = json!("Always");
         let spec = json!({"initContainers": [sidecar, requesting("2", "1Mi")], "overhead": {"cpu": "5m"},
             "containers": [requesting("250m", "100Mi"), requesting("250m", "100Mi"), {}]});
-        let demand = PodRequirements::of(&Fields::root("Pod", &spec).expect("an object")).expect("a valid spec");
-        assert_eq!(demand.requests.to_string(), "cpu 2105m, memory 210Mi");
+        let requests = Resources::requested_by(&Fields::root("Pod", &spec).expect("an object")).expect("a valid spec");
+        assert_eq!(requests.to_string(), "cpu 2105m, memory 210Mi");
     }
 }

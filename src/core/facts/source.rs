@@ -19,21 +19,10 @@ pub trait Source: Sized + Clone + Send + 'static {
 
     /// Decodes one list item. A malformed item is retained with its name.
     fn item(value: &Value) -> Item<Self> {
-        let object = object_name(Self::DISPLAY_NAME, value);
-        match Fields::root(&object, value).and_then(|root| Self::decode(&root)) {
+        match Fields::root(Self::DISPLAY_NAME, value).and_then(|root| Self::decode(&root)) {
             Ok(fact) => Item::Good(fact),
             Err(malformed) => Item::Malformed(malformed),
         }
-    }
-}
-
-/// Formats `Kind namespace/name` from the parts that the document contains.
-pub(super) fn object_name(kind: &str, value: &Value) -> String {
-    let part = |key: &str| value.get("metadata").and_then(|metadata| metadata.get(key)).and_then(Value::as_str);
-    match (part("namespace"), part("name")) {
-        (Some(namespace), Some(name)) => format!("{kind} {namespace}/{name}"),
-        (None, Some(name)) => format!("{kind} {name}"),
-        _ => format!("{kind} without a name"),
     }
 }
 

@@ -15,12 +15,12 @@
 use std::collections::BTreeSet;
 
 use super::support::batch::nodes_that;
-use super::support::reading::{document, in_flight, installed, required};
+use super::support::reading::{active, document, in_flight, installed, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
-    Evidence, Finding, GateId, Halt, Hold, Moment, Phase, Policy, Reason, ReportKind, SelfResolving, SourceId, Status,
-    Trigger, Verdict, VerifiedBoot, is_expired,
+    Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SelfResolving, SourceId, Status, Trigger,
+    Verdict, VerifiedBoot,
 };
 use crate::breaker::Breaker;
 use crate::config::Mode;
@@ -98,20 +98,13 @@ const fn consequence(moment: Moment) -> &'static str {
 }
 
 fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
-    let Some(maps) = required(draft, SourceId::ConfigMaps, &input.facts.config_maps) else { return };
-    let namespace = &input.settings.namespace;
-    // A live list covers only maint's namespace, but a dump can contain others. A ConfigMap without a namespace counts
-    // as maint's.
-    let own = |name: &str, at: &str| name == CONTROL_CONFIG_MAP && (at == namespace || at.is_empty());
-    let map = maps.iter().find(|map| own(&map.metadata.name, &map.metadata.namespace));
-    let Some(text) = map.and_then(|map| map.data.get(CONTROL_HALT_KEY)) else { return };
-    let object = format!("ConfigMap {namespace}/{CONTROL_CONFIG_MAP}");
+    // If the halt is unknown, reading the list has added an unknown to the draft.
+    let maps = required(draft, SourceId::ConfigMaps, &input.facts.config_maps);
+    let (Some(_), Ok(halt)) = (maps, input.facts.halt(input.settings, input.now)) else { return };
+    let object = format!("ConfigMap {}/{CONTROL_CONFIG_MAP}", input.settings.namespace);
     let field = format!("data.{CONTROL_HALT_KEY}");
-    let Some(halt) = document::<Halt>(draft, &object, &field, text) else { return };
+    let Some(halt) = active(draft, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
-    if is_expired(halt.until, input.now) {
-        return;
-    }
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
     let message =
         format!("{} halted maint at {} {end}: {}; {}", halt.by, halt.since, halt.reason, consequence(input.moment));
@@ -124,13 +117,9 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
 
 fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let Some(node) = nodes.iter().find(|node| node.metadata.name == input.target) else { return };
-    let Some(text) = node.metadata.annotations.get(ANNOTATION_HOLD) else { return };
     let object = format!("Node {}", input.target);
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
-    let Some(hold) = document::<Hold>(draft, &object, &field, text) else { return };
-    if is_expired(hold.until, input.now) {
-        return;
-    }
+    let Some(hold) = active(draft, &object, &field, node.hold(input.now)) else { return };
     let release = format!("until `maint release {}`", input.target);
     let end = hold.until.map_or(release, |until| format!("until {until}"));
     let message =

@@ -190,9 +190,7 @@ fn check_last_control_plane(
     }
     let (own, others): (Vec<&Node>, Vec<&Node>) =
         nodes.items.iter().filter(|node| node.is_control_plane()).partition(|node| node.metadata.name == input.target);
-    let working = |node: &&Node| {
-        nodes::not_ready(node).is_none() && nodes::lease_is_fresh(input, &leases.items, &node.metadata.name)
-    };
+    let working = |node: &&Node| node.is_ready() && nodes::lease_is_fresh(input, &leases.items, &node.metadata.name);
     let target = input.target;
     let field = OTHER_SERVERS;
     if others.is_empty() {

@@ -201,8 +201,7 @@ fn check_status_is_current(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAuto
 /// the API server, which has just responded.
 fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let Some(nodes) = read_built_in(draft, SourceId::Nodes, &input.facts.nodes) else { return false };
-    let servers: Vec<&Node> =
-        nodes.items.into_iter().filter(|node| node.is_control_plane() || node.is_etcd()).collect();
+    let servers: Vec<&Node> = nodes.items.into_iter().filter(|node| node.is_server(input.settings)).collect();
     let [server] = servers.as_slice() else { return false };
     // Only the optional cloud controller of k3s sets this label.
     let labeled = server.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|kind| kind == "k3s");

@@ -53,7 +53,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let mut special = nodes_that(input, |node| node.is_cordoned() || departure(node).is_some());
-    special.extend(nodes_that(input, |node| nodes::not_ready(node).is_some()));
+    special.extend(nodes_that(input, |node| !node.is_ready()));
     special.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     // Include every possible holder of kured's lock, regardless of its location and format.
     let texts = facts.daemon_sets.good().flat_map(|one| one.metadata.annotations.values());
@@ -177,8 +177,7 @@ fn unavailable<'a>(
     for (&name, run) in runs {
         let node = all.iter().find(|node| node.metadata.name == name);
         let control_plane = node.is_some_and(|node| node.is_control_plane());
-        let ignored = node.is_some() && !control_plane && input.settings.limits.ignore_nodes.iter().any(|n| n == name);
-        if name == input.target || ignored {
+        if name == input.target || node.is_some_and(|node| node.is_ignored(input.settings)) {
             continue;
         }
         let record = format!("Maintenance {}", run.metadata.name);

@@ -227,7 +227,7 @@ fn failed_end(path: &ExpectedPath<'_>, target: &str, away: &BTreeSet<&str>, serv
 fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let away: BTreeSet<&str> = paths
         .iter()
-        .filter(|path| nodes::is_down(path.node))
+        .filter(|path| path.node.is_down())
         .map(|path| path.node.metadata.name.as_str())
         .filter(|name| *name != input.target)
         .collect();
@@ -274,7 +274,7 @@ fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message:
 fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
     let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
     let seen: Vec<Cow<'_, Cell>> = paths.iter().map(ExpectedPath::observation).collect();
-    let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), nodes::not_ready(path.node).is_none()));
+    let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), path.node.is_ready()));
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
     let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
         paths.iter().map(|path| ((path.server.name.as_str(), path.node.metadata.name.as_str()), path)).collect();

@@ -33,7 +33,7 @@ pub(super) mod tests;
 use std::collections::BTreeSet;
 
 use super::support::reading::{installed, required};
-use super::support::{nodes, storage};
+use super::support::storage;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{DaemonSet, Node};
@@ -147,7 +147,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let failing: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
     let is_outlier = |node: &&Node| {
         failing.contains(node.metadata.name.as_str())
-            || nodes::not_ready(node).is_some()
+            || !node.is_ready()
             || node.internal_ips.iter().any(|ip| values.contains(ip))
     };
     facts.nodes.good().filter(is_outlier).map(|node| node.metadata.name.as_str()).collect()

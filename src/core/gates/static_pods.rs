@@ -24,7 +24,6 @@ pub(super) mod tests;
 use std::collections::BTreeSet;
 
 use super::support::listing::{Listing, read_built_in};
-use super::support::nodes;
 use super::support::reading::{mirror_pods, was_failing};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_OWNER;
@@ -89,8 +88,7 @@ fn is_completed(pod: &Pod) -> bool {
 
 fn is_skipped(input: &GateInput<'_>, node: &Node) -> bool {
     let is_under_maintenance = node.unschedulable && node.metadata.annotations.contains_key(ANNOTATION_OWNER);
-    node.metadata.name != input.target
-        && (is_under_maintenance || nodes::is_down(node) || nodes::is_ignored(input.settings, node))
+    node.metadata.name != input.target && (is_under_maintenance || node.is_down() || node.is_ignored(input.settings))
 }
 
 fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node], pods: &[&Pod]) {

@@ -40,7 +40,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     nodes_that(input, |node| {
         let is_owned = node.metadata.annotations.contains_key(ANNOTATION_OWNER);
-        is_owned || node.is_cordoned() || departure(node).is_some() || nodes::not_ready(node).is_some()
+        is_owned || node.is_cordoned() || departure(node).is_some() || !node.is_ready()
     })
 }
 

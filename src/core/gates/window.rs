@@ -15,7 +15,6 @@ use jiff::Timestamp;
 
 use super::support::batch::nodes_that;
 use super::support::clocks;
-use super::support::nodes::not_ready;
 use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfResolving, SourceId, Status, Trigger};
@@ -67,7 +66,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
         nodes.extend(fleet.soaking(pool, input.now).into_keys());
     }
     nodes.extend(input.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
-    nodes.extend(nodes_that(input, |node| not_ready(node).is_some()));
+    nodes.extend(nodes_that(input, |node| !node.is_ready()));
     nodes
 }
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::{DAY, HOUR, HealthInput, Level, Problem, ProblemKind};
 use crate::api::NextStep;
-use crate::facts::{Item, Maintenance};
+use crate::facts::Maintenance;
 use crate::kured::lock::MANUAL;
 use crate::kured::{Holder, LockLocations, find_locks, inspect_lock};
 use crate::text::quoted;
@@ -29,16 +29,12 @@ pub fn holder_level(holder: &Holder, records: &[&Maintenance], now: Timestamp) -
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let facts = input.facts;
     // Without the nodes and the runs, every holder would appear to be gone.
-    let (LockLocations::Found(places), Some(nodes), Some(_)) =
+    let (LockLocations::Found(places), Some(_), Some(_)) =
         (find_locks(facts), facts.nodes.known(), facts.maintenances.known())
     else {
         return Vec::new();
     };
-    let names = nodes.iter().filter_map(|item| match item {
-        Item::Good(node) => Some(node.metadata.name.as_str()),
-        Item::Malformed(bad) => bad.object.strip_prefix("Node "),
-    });
-    let names: BTreeSet<&str> = names.collect();
+    let names: BTreeSet<&str> = facts.nodes.names().collect();
     let records: Vec<&Maintenance> = facts.maintenances.good().collect();
     let mut problems = Vec::new();
     for place in &places {

@@ -1,8 +1,8 @@
 //! Nodes that are unavailable outside a run. They count against `max_unavailable`, so other nodes wait.
 
 use super::{HealthInput, Level, MAX_NAMES, MINUTE, Problem, ProblemKind};
-use crate::api::{Document, Hold, NextStep, is_expired, names};
-use crate::facts::{Node, TriState};
+use crate::api::{NextStep, names};
+use crate::facts::Node;
 use crate::kured::active_entries;
 use crate::text::{list, quoted};
 
@@ -16,17 +16,9 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     }
     let busy: Vec<&str> =
         input.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
-    let counts = |node: &&Node| {
-        let name = &node.metadata.name;
-        let is_ignored = input.settings.limits.ignore_nodes.contains(name) && !node.is_control_plane();
-        !is_ignored && !busy.contains(&name.as_str())
-    };
-    let (ready, down): (Vec<&Node>, Vec<&Node>) = input
-        .facts
-        .nodes
-        .good()
-        .filter(counts)
-        .partition(|node| node.condition("Ready").is_some_and(|ready| ready.status == TriState::True));
+    let counts = |node: &&Node| !node.is_ignored(input.settings) && !busy.contains(&node.metadata.name.as_str());
+    let (ready, down): (Vec<&Node>, Vec<&Node>) =
+        input.facts.nodes.good().filter(counts).partition(|node| node.is_ready());
     let entries = active_entries(input.facts, input.now);
     let entry_of = |node: &Node| entries.iter().flatten().find(|entry| entry.node_id == node.metadata.name);
     let (mut of_kured, down): (Vec<&Node>, Vec<&Node>) = down.into_iter().partition(|node| {
@@ -38,7 +30,8 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let (maybe_locked, cordoned): (Vec<&Node>, Vec<&Node>) = cordoned.into_iter().partition(|node| {
         entries.is_none() && node.unschedulable_manager.as_deref() == Some(names::KURED_FIELD_MANAGER)
     });
-    let (on_hold, free): (Vec<&Node>, Vec<&Node>) = cordoned.into_iter().partition(|node| has_hold(input, node));
+    let (on_hold, free): (Vec<&Node>, Vec<&Node>) =
+        cordoned.into_iter().partition(|node| node.hold(input.now).is_set());
     let (left_over, foreign): (Vec<&Node>, Vec<&Node>) =
         free.into_iter().partition(|node| node.unschedulable_manager.as_deref() == Some(names::FIELD_MANAGER));
     let problem = |nodes: &[&Node], level, (label, what): (&str, &str), next: fn(&str) -> NextStep| {
@@ -67,11 +60,5 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn is_on_hold(input: &HealthInput<'_>, name: &str) -> bool {
-    input.facts.nodes.good().any(|node| node.metadata.name == name && has_hold(input, node))
-}
-
-/// A hold that cannot be parsed counts as set.
-fn has_hold(input: &HealthInput<'_>, node: &Node) -> bool {
-    let hold = node.metadata.annotations.get(names::ANNOTATION_HOLD).map(|text| Hold::parse(text));
-    hold.is_some_and(|hold| !hold.is_ok_and(|hold| is_expired(hold.until, input.now)))
+    input.facts.nodes.good().any(|node| node.metadata.name == name && node.hold(input.now).is_set())
 }

@@ -1,11 +1,8 @@
 //! The service itself: the halt, the leader, the replicas, and its post-checks and sweeps.
 
-use jiff::Timestamp;
-
 use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
-use crate::api::{Document, Halt, NextStep, ReportKind, is_expired, names};
-use crate::config::Settings;
-use crate::facts::{Facts, FailureKind, Item, Lease, MaintenanceReport, Observation, Pod};
+use crate::api::{NextStep, ReportKind, names};
+use crate::facts::{FailureKind, Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::{count, quoted};
 
 /// A replica exits when it loses its Lease, so fewer restarts than this are normal.
@@ -17,7 +14,7 @@ const START_SECONDS: i64 = 5 * MINUTE;
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = input.facts.maintenance_reports.good().filter_map(failed_check).collect();
-    if let Ok(Some(halt)) = halt(input.facts, input.settings, input.now) {
+    if let Ok(Restriction::Active(halt)) = input.facts.halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.by, halt.reason);
         let next = NextStep::optional("To continue", "maint unhalt");
         let until = halt.until.map(|until| format!("until {until}")).unwrap_or_default();
@@ -36,53 +33,30 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     problems
 }
 
-/// The active halt, if any.
-/// Fails if it cannot be read, which maint treats as a halt.
-pub fn halt(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Option<Halt>, String> {
-    if let Some(why) = read_error("halt", &facts.config_maps) {
-        return Err(why);
-    }
-    let name = names::CONTROL_CONFIG_MAP;
-    for item in facts.config_maps.known().into_iter().flatten() {
-        match item {
-            Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => {
-                return Err(format!("halt: {bad}; treated as halted"));
-            }
-            Item::Good(map) if map.metadata.name == name => {
-                let halt = map.data.get(names::CONTROL_HALT_KEY).map(|text| Halt::parse(text)).transpose();
-                return halt.map(|halt| halt.filter(|halt| !is_expired(halt.until, now))).map_err(|error| {
-                    let namespace = &settings.namespace;
-                    format!("halt: ConfigMap {namespace}/{name} {error}; treated as halted until `maint unhalt`")
-                });
-            }
-            _ => {}
+/// Why the halt cannot be read, if so. maint then acts as if it were halted.
+pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
+    match input.facts.halt(input.settings, input.now) {
+        Ok(Restriction::Unreadable { error, .. }) => {
+            let (namespace, name) = (&input.settings.namespace, names::CONTROL_CONFIG_MAP);
+            Some(format!("halt: ConfigMap {namespace}/{name} {error}; treated as halted until `maint unhalt`"))
         }
+        Ok(_) => None,
+        Err(UnknownHalt::Malformed(malformed)) => Some(format!("halt: {malformed}; treated as halted")),
+        Err(unknown) => read_error("halt", &input.facts.config_maps).or_else(|| Some(unknown.to_string())),
     }
-    Ok(None)
-}
-
-/// Whether the Lease was renewed or released within its duration.
-fn is_fresh(lease: &Lease, settings: &Settings, now: Timestamp) -> bool {
-    let limit = lease.duration_seconds.unwrap_or_default().max(settings.election.lease_seconds.into());
-    lease.renew_time.is_some_and(|renewed| now.duration_since(renewed).as_secs() <= limit)
-}
-
-/// Whether the Lease has a holder that renews it.
-pub fn is_leading(lease: &Lease, settings: &Settings, now: Timestamp) -> bool {
-    !lease.holder.is_empty() && is_fresh(lease, settings, now)
 }
 
 fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
     let (level, detail, since) = match input.lease {
         Observation::Absent { .. } => (Level::Broken, "no leader has ever been elected".to_owned(), None),
-        Observation::Known { value: lease, .. } if !is_leading(lease, input.settings, input.now) => {
-            let (level, detail) = match lease.holder.as_str() {
-                // Another replica takes a released Lease within seconds.
-                "" if is_fresh(lease, input.settings, input.now) => {
-                    (Level::Warning, "the leader is changing".to_owned())
+        Observation::Known { value: lease, .. } => {
+            let (level, detail) = match (lease.leader(input.settings, input.now), lease.holder.as_str()) {
+                (Leadership::Held(_), _) => return None,
+                (Leadership::Changing, _) => (Level::Warning, "the leader is changing".to_owned()),
+                (Leadership::Vacant, "") => {
+                    (Level::Broken, "the Lease was released, and no replica took it".to_owned())
                 }
-                "" => (Level::Broken, "the Lease was released, and no replica took it".to_owned()),
-                holder => (Level::Broken, format!("{holder} stopped renewing the Lease")),
+                (Leadership::Vacant, holder) => (Level::Broken, format!("{holder} stopped renewing the Lease")),
             };
             (level, detail, lease.renew_time)
         }

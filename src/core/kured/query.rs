@@ -15,11 +15,11 @@ use super::backoff::Backoff;
 use super::lock::Lock;
 use super::response::QueryDecision;
 use super::{LockLocations, find_locks, hold};
-use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_HOLD, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
+use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_HOLD, CONTROL_CONFIG_MAP};
 use crate::api::record::{Maintenance, MaintenanceStatus};
-use crate::api::{Action, Document as _, Halt, Hold, LastQuery, Phase, Status, Time, Trigger, is_expired};
+use crate::api::{Action, Document as _, LastQuery, Phase, Status, Time, Trigger};
 use crate::config::{Mode, Settings};
-use crate::facts::{Facts, Item, Listed, Node, Observation};
+use crate::facts::{Facts, Item, Listed, Node, Observation, Restriction, UnknownHalt};
 use crate::mutant;
 
 /// A grant must remain valid for this long, to cover the response's transit time.
@@ -63,7 +63,7 @@ pub fn node_of<'a>(facts: &'a Facts, name: &str) -> Result<Option<&'a Node>, Que
     for item in items {
         match item {
             Item::Good(node) if node.metadata.name == name => return Ok(Some(node)),
-            Item::Malformed(bad) if bad.object == format!("Node {name}") => {
+            Item::Malformed(bad) if bad.object.is_named(name) => {
                 return Err(QueryDecision::error(bad.to_string()));
             }
             _ => {}
@@ -139,34 +139,29 @@ fn read<'a, T>(listed: &'a Listed<T>, what: &str) -> Result<&'a [Item<T>], Query
 }
 
 fn check_halt(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
-    let maps = read(&query.facts.config_maps, &format!("ConfigMap {CONTROL_CONFIG_MAP}"))?;
-    for item in maps {
-        let map = match item {
-            Item::Good(map) => map,
-            Item::Malformed(bad) => return Err(QueryDecision::error(bad.to_string())),
-        };
-        let text = map.data.get(CONTROL_HALT_KEY).filter(|_| map.metadata.name == CONTROL_CONFIG_MAP);
-        let Some(text) = text else { continue };
-        let halt = Halt::parse(text).map_err(|error| {
+    read(&query.facts.config_maps, &format!("ConfigMap {CONTROL_CONFIG_MAP}"))?;
+    Err(match query.facts.halt(query.settings, query.now) {
+        Ok(Restriction::None | Restriction::Expired(_)) => return Ok(()),
+        Ok(Restriction::Active(halt)) => QueryDecision::deny(format!("halted by {}: {}", halt.by, halt.reason)),
+        Ok(Restriction::Unreadable { error, .. }) => {
             QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run `maint unhalt`"))
-        })?;
-        if !is_expired(halt.until, query.now) {
-            return Err(QueryDecision::deny(format!("halted by {}: {}", halt.by, halt.reason)));
         }
-    }
-    Ok(())
+        Err(UnknownHalt::Malformed(malformed)) => QueryDecision::error(malformed.to_string()),
+        Err(unknown) => QueryDecision::error(unknown.to_string()),
+    })
 }
 
 fn check_hold(query: &KuredQuery<'_>, node: &Node) -> Result<(), QueryDecision> {
     let name = query.node;
-    let Some(text) = node.metadata.annotations.get(ANNOTATION_HOLD) else { return Ok(()) };
-    let hold = Hold::parse(text).map_err(|error| {
-        QueryDecision::error(format!("annotation {ANNOTATION_HOLD} of {name} {error}; run `maint release {name}`"))
-    })?;
-    if is_expired(hold.until, query.now) {
-        return Ok(());
-    }
-    Err(QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.by, hold.reason)))
+    Err(match node.hold(query.now) {
+        Restriction::None | Restriction::Expired(_) => return Ok(()),
+        Restriction::Active(hold) => {
+            QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.by, hold.reason))
+        }
+        Restriction::Unreadable { error, .. } => {
+            QueryDecision::error(format!("annotation {ANNOTATION_HOLD} of {name} {error}; run `maint release {name}`"))
+        }
+    })
 }
 
 /// The mode applies only to unattended runs.

@@ -128,9 +128,14 @@ fn node_labels_are_bounded() {
 fn what_was_not_read_is_not_exported_as_healthy() {
     let mut world = World::healthy();
     world.named(SourceId::Nodes, "worker2")["spec"]["unschedulable"] = json!(true);
-    let case = world.case();
+    let mut case = world.case();
     let metrics = of_cluster(&case.facts, &case.settings, now());
     assert_eq!((value(&metrics, "nodes_unavailable", &[]), value(&metrics, "halted", &[])), (Some(1), Some(0)));
+    case.settings.limits.ignore_nodes = vec!["worker2".to_owned()];
+    case.facts.config_maps = crate::gates::testing::known(&[json!({"metadata": {"name": "maint-state"}, "data": 7})]);
+    let metrics = of_cluster(&case.facts, &case.settings, now());
+    assert_eq!(value(&metrics, "nodes_unavailable", &[]), Some(1), "a server is never ignored");
+    assert_eq!(value(&metrics, "halted", &[]), Some(1), "a malformed ConfigMap pauses every run");
     let metrics = of_cluster(&Facts::default(), &case.settings, now());
     for name in [
         "nodes_unavailable",

@@ -11,7 +11,6 @@ use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{CheckRecord, Phase, ReportKind, after};
 use crate::facts::{Maintenance, Node};
-use crate::gates::nodes::is_ignored;
 use crate::matrix::Readiness;
 use crate::plan::is_verified;
 use crate::post_check::SHOWN;
@@ -89,7 +88,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
     let known =
         Boots::of(checks.filter_map(|report| report.status.as_ref()?.check.as_ref()).flat_map(|one| &one.boots));
     let (in_flight, succeeded) = (input.in_flight(), successes(input));
-    let counted = || input.facts.nodes.good().filter(|node| !is_ignored(input.settings, node));
+    let counted = || input.facts.nodes.good().filter(|node| !node.is_ignored(input.settings));
     let (booted, new): (Vec<&Node>, Vec<&Node>) = counted()
         .filter(|node| !node.boot_id.is_empty() && !is_verified(node) && !known.has_boot(node))
         .filter(|node| {

@@ -3,28 +3,23 @@
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::{
-    Document as _, Halt, MessageKind, NextStep, ReportKind, Time, Unhalt, UnreadableDocument, Verdict, is_expired,
-    names,
+    Document as _, Halt, MessageKind, NextStep, ReportKind, Time, Unhalt, UnreadableDocument, Verdict, names,
 };
 use crate::config::Severity;
-use crate::facts::Item;
+use crate::facts::Restriction;
 use crate::notification::{Notification, local_time};
 use crate::text::duration;
 
 /// The update of the halt's report, if the halt has started, changed or ended.
 pub(super) fn step(input: &Input<'_>) -> Option<Update> {
     // A halt that may exist is neither announced nor ended.
-    if input.facts.config_maps.known()?.iter().any(|item| matches!(item, Item::Malformed(_))) {
-        return None;
-    }
-    let map = input.facts.config_maps.good().find(|map| map.metadata.name == names::CONTROL_CONFIG_MAP);
-    let document = |key: &str| map.and_then(|map| map.data.get(key));
-    let halt = document(names::CONTROL_HALT_KEY).map(|text| Halt::parse(text));
-    match halt {
-        Some(Ok(halt)) if is_expired(halt.until, input.now) => ended(input, |_| "the halt expired".to_owned()),
-        Some(halt) => started(input, &halt),
-        None => {
-            let unhalt = document(names::CONTROL_UNHALT_KEY).and_then(|text| Unhalt::parse(text).ok());
+    match input.facts.halt(input.settings, input.now).ok()? {
+        Restriction::Expired(_) => ended(input, |_| "the halt expired".to_owned()),
+        Restriction::Active(halt) => started(input, &Ok(halt)),
+        Restriction::Unreadable { error, .. } => started(input, &Err(error)),
+        Restriction::None => {
+            let map = input.facts.config_map(input.settings, names::CONTROL_CONFIG_MAP);
+            let unhalt = map.and_then(|map| Unhalt::parse(map.data.get(names::CONTROL_UNHALT_KEY)?).ok());
             // A halt that was removed without `maint unhalt` leaves the document of an earlier one.
             ended(input, |since| match unhalt.filter(|unhalt| Some(unhalt.at) >= since.instant()) {
                 Some(unhalt) => format!("{} removed the halt", unhalt.by),

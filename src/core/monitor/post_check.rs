@@ -10,7 +10,6 @@ use super::{Input, reboots, sweep};
 use crate::api::record::{EvidenceRecord, FindingRecord, OutboxEntry, RemediationRecord};
 use crate::api::{CheckRecord, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after};
 use crate::config::Severity;
-use crate::gates::nodes::is_ignored;
 use crate::kured::{Gating, gating};
 use crate::notification::{self, Notification};
 use crate::post_check::{CheckEntry, PostCheck, PostCheckInput, examine};
@@ -93,7 +92,7 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
 fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, healthy_since: Settling) -> Settling {
     // Ignored nodes are not checked, so they must not be marked as verified.
     let ignored: Vec<String> =
-        input.facts.nodes.good().filter(|node| is_ignored(input.settings, node)).map(digest).collect();
+        input.facts.nodes.good().filter(|node| node.is_ignored(input.settings)).map(digest).collect();
     check.boots.retain(|boot| !ignored.contains(boot));
     let found = run_checks(input, check);
     let findings: Vec<FindingRecord> = found.lines.iter().map(to_finding_record).collect();

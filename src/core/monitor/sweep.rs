@@ -14,7 +14,7 @@ use crate::api::record::{EvidenceRecord, FindingRecord, MaintenanceReportStatus}
 use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status, Verdict, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
-use crate::gates::{NO_NODE, nodes};
+use crate::gates::NO_NODE;
 use crate::matrix::diagnosis::{Context, Problem, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
 use crate::notification::Notification;
@@ -132,7 +132,7 @@ pub(super) fn broken_paths(input: &Input<'_>) -> Vec<String> {
 
 /// The paths that did not pass, except those to deleted or ignored nodes.
 fn unhealthy_paths(input: &Input<'_>, matrix: &Matrix) -> BTreeSet<String> {
-    let ignored = input.facts.nodes.good().filter(|node| nodes::is_ignored(input.settings, node));
+    let ignored = input.facts.nodes.good().filter(|node| node.is_ignored(input.settings));
     let ignored: BTreeSet<&String> = ignored.map(|node| &node.metadata.name).collect();
     matrix
         .cells
@@ -154,7 +154,7 @@ fn path_name(cell: &Cell) -> String {
 fn evaluated_cells<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a Cell> {
     let mut left_out: BTreeSet<&str> = input.in_flight();
     let all = input.facts.nodes.good();
-    let excluded = all.filter(|node| nodes::not_ready(node).is_some() || nodes::is_ignored(input.settings, node));
+    let excluded = all.filter(|node| !node.is_ready() || node.is_ignored(input.settings));
     left_out.extend(excluded.map(|node| node.metadata.name.as_str()));
     let counts = |cell: &&Cell| !left_out.contains(cell.node.as_str()) && !left_out.contains(cell.server.as_str());
     matrix.cells.iter().filter(counts).collect()

@@ -46,7 +46,7 @@ fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
             let latest = pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run));
             Some(if latest { CanaryPodState::Latest(pod) } else { CanaryPodState::Earlier(pod) })
         }
-        Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(CanaryPodState::Unreadable),
+        Item::Malformed(bad) if bad.object.is_named(&name) => Some(CanaryPodState::Unreadable),
         _ => None,
     });
     found.unwrap_or(CanaryPodState::Missing)

@@ -5,11 +5,11 @@
 
 use super::run::Run;
 use crate::api::record::OperatorCommand;
-use crate::api::{Action, Document, Halt, Hold, Phase, is_expired, names};
-use crate::facts::{ConfigMap, Item, Node, Source};
+use crate::api::{Action, Phase};
+use crate::facts::{ConfigMap, Node, Restriction as Stored, Source, UnknownHalt};
 use crate::mutant;
 
-/// The state of a halt or a hold.
+/// What a halt or a hold means for a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Restriction {
     /// Not set, or expired.
@@ -21,6 +21,14 @@ pub(super) enum Restriction {
 }
 
 impl Restriction {
+    fn of<T>(stored: Stored<T>, by: fn(T) -> String) -> Self {
+        match stored {
+            Stored::None | Stored::Expired(_) => Self::Free,
+            Stored::Active(document) => Self::SetBy(by(document)),
+            Stored::Unreadable { error, .. } => Self::Unreadable(format!("the {} {error}", error.kind)),
+        }
+    }
+
     pub(super) fn is_free(&self) -> bool {
         *self == Self::Free
     }
@@ -29,43 +37,20 @@ impl Restriction {
 impl Run<'_> {
     /// The state of the cluster-wide halt.
     pub(super) fn halt(&self) -> Restriction {
-        let unreadable = |why: &str| Restriction::Unreadable(why.to_owned());
-        let Some(maps) = self.current(&self.input.facts.config_maps, ConfigMap::SPEC.max_age_seconds) else {
-            return unreadable("cannot read whether maint is halted");
+        let (facts, settings, now) = (self.input.facts, self.input.settings, self.input.now);
+        let maps = self.current(&facts.config_maps, ConfigMap::SPEC.max_age_seconds);
+        let halt = match maps.ok_or(UnknownHalt::NotListed).and_then(|_| facts.halt(settings, now)) {
+            Ok(halt) => halt,
+            Err(unknown) => return Restriction::Unreadable(unknown.to_string()),
         };
-        // Only a dump can contain other namespaces. A ConfigMap without a namespace counts as maint's.
-        let namespace = &self.input.settings.namespace;
-        let own = |at: &String| at == namespace || at.is_empty();
-        let mut text = None;
-        for item in maps {
-            match item {
-                Item::Good(map) if map.metadata.name == names::CONTROL_CONFIG_MAP && own(&map.metadata.namespace) => {
-                    text = map.data.get(names::CONTROL_HALT_KEY);
-                }
-                Item::Good(_) => {}
-                Item::Malformed(_) => {
-                    return unreadable("cannot determine whether maint is halted: a ConfigMap is malformed");
-                }
-            }
-        }
         mutant!(IgnoresHalt => return Restriction::Free);
-        match text.map(|text| Halt::parse(text)) {
-            None => Restriction::Free,
-            Some(Ok(halt)) if is_expired(halt.until, self.input.now) => Restriction::Free,
-            Some(Ok(halt)) => Restriction::SetBy(halt.by),
-            Some(Err(error)) => Restriction::Unreadable(format!("the halt {error}")),
-        }
+        Restriction::of(halt, |halt| halt.by)
     }
 
     /// The state of the node's hold.
     pub(super) fn hold_on(&self, node: &Node) -> Restriction {
         mutant!(IgnoresHold => return Restriction::Free);
-        match node.metadata.annotations.get(names::ANNOTATION_HOLD).map(|text| Hold::parse(text)) {
-            None => Restriction::Free,
-            Some(Ok(hold)) if is_expired(hold.until, self.input.now) => Restriction::Free,
-            Some(Ok(hold)) => Restriction::SetBy(hold.by),
-            Some(Err(error)) => Restriction::Unreadable(format!("the hold {error}")),
-        }
+        Restriction::of(node.hold(self.input.now), |hold| hold.by)
     }
 
     /// Whether a halt prevents writes to the node after commit. If so, updates the status message.

@@ -72,7 +72,7 @@ pub(super) fn step(run: &mut Run<'_>) {
 /// records that permanently.
 fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
     let is_same_boot = !node.boot_id.is_empty() && node.boot_id == run.boot_id_before();
-    if !accept && failure::can_retry(run.input.record) && Run::is_ready(node) && is_same_boot {
+    if !accept && failure::can_retry(run.input.record) && node.is_ready() && is_same_boot {
         return failure::retry(run, by);
     }
     if !accept && let Some(why) = nothing_to_verify(run, node) {
@@ -108,7 +108,7 @@ fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: boo
 /// Why a node that has not returned cannot be verified yet.
 fn nothing_to_verify(run: &Run<'_>, node: &Node) -> Option<&'static str> {
     let needs_manual_reboot = run.status.reboots && !run.has_new_boot(node) && run.action() == Ok(Action::External);
-    match (run.status.returned_at.is_some(), Run::is_ready(node)) {
+    match (run.status.returned_at.is_some(), node.is_ready()) {
         (false, false) => Some("the node is not Ready"),
         (false, true) if needs_manual_reboot => Some("the node has not rebooted"),
         _ => None,

@@ -89,7 +89,7 @@ fn record_nodes(run: &mut Run<'_>) {
         if let Some(known) =
             run.status.incidents.iter_mut().find(|incident| incident.node == *name && !is_of_server(incident))
         {
-            known.ended_at = Run::is_ready(node).then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
+            known.ended_at = node.is_ready().then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
         } else if has_failed(run, node)
             && run.status.incidents.iter().filter(|one| !one.node.is_empty()).count() < MAX_INCIDENTS
         {
@@ -120,7 +120,7 @@ pub(super) fn record_servers(run: &mut Run<'_>) {
     let facts = run.input.facts;
     for server in failed_servers(facts, run.node_name()) {
         let is_node_down =
-            facts.nodes.good().any(|node| server.node.as_ref() == Some(&node.metadata.name) && nodes::is_down(node));
+            facts.nodes.good().any(|node| server.node.as_ref() == Some(&node.metadata.name) && node.is_down());
         let known: Vec<&Incident> = run.status.incidents.iter().filter(|one| is_of_server(one)).collect();
         if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|one| one.node == server.name) {
             continue;
@@ -156,7 +156,7 @@ fn has_failed(run: &Run<'_>, node: &Node) -> bool {
         node.metadata.created.zip(started_at(&run.status)).is_some_and(|(created, started)| created > started);
     let is_leaving = node.metadata.deletion_timestamp.is_some() || deletion_taint(node).is_some();
     let is_maintained = name == run.node_name() || (node.unschedulable && node.owner().is_some());
-    !(was_down || is_joining || is_leaving || is_maintained || nodes::is_ignored(run.input.settings, node))
+    !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))
 }
 
 fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {

@@ -38,7 +38,7 @@ pub(super) fn commit_if_rebooted(run: &mut Run<'_>, node: &Node) -> bool {
     let open =
         run.status.intent.is_some() || run.closing().is_some_and(|closing| closing.used || closing.taken_at.is_none());
     // If the node goes down after kured lost its lock, the lock was cleared and kured continued.
-    let goes_down = run.closing().is_some_and(|closing| closing.used) && !Run::is_ready(node);
+    let goes_down = run.closing().is_some_and(|closing| closing.used) && !node.is_ready();
     if run.uses_kured() && goes_down {
         commit_grant(run, "the node went down although kured's lock is gone");
         return true;
@@ -85,7 +85,7 @@ pub(super) fn void_if_lock_gone(run: &mut Run<'_>, node: &Node) -> bool {
         return false;
     };
     // A node that is not Ready may be rebooting after another client cleared the lock.
-    if run.input.now < after(since, LOCK_GONE_SECONDS) || !Run::is_ready(node) {
+    if run.input.now < after(since, LOCK_GONE_SECONDS) || !node.is_ready() {
         run.requeue_in(1);
         return false;
     }

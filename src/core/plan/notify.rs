@@ -224,7 +224,7 @@ impl Run<'_> {
                 content.expires_at = Time::from(now);
             }
         }
-        let is_untouched = || matches!(self.target(), Target::Found(node) if Self::is_ready(node));
+        let is_untouched = || matches!(self.target(), Target::Found(node) if node.is_ready());
         let last = match phase {
             Phase::Held => self.open_notifications(MessageKind::Held).last().cloned(),
             Phase::Returning if self.awaits_action() && is_untouched() && self.halt().is_free() => {

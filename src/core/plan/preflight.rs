@@ -27,7 +27,7 @@ fn needed(run: &Run<'_>) -> Option<Preflight> {
 /// Whether the node may be cordoned. Otherwise the check is running, or the run backs out.
 pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     // A node that is not Ready may be unable to start a pod. The operator has overridden that gate.
-    let Some(of) = needed(run).filter(|_| Run::is_ready(node)) else { return true };
+    let Some(of) = needed(run).filter(|_| node.is_ready()) else { return true };
     let name = pod_name(run);
     if failure::back_out_on_failure(run, &name, "the preflight check of the action failed before the cordon") {
         return false;

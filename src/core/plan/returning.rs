@@ -36,7 +36,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         return run.hold(outcome.as_str(), Severity::Critical, why);
     }
     // Watches report the node, kured's lock and the Maintenance, but not the action pod.
-    if run.action() == Ok(Action::Pod) && Run::is_ready(node) {
+    if run.action() == Ok(Action::Pod) && node.is_ready() {
         run.requeue_in(FAST_POLL_SECONDS);
     }
 }
@@ -45,13 +45,13 @@ pub(super) fn step(run: &mut Run<'_>) {
 pub(super) fn is_back(run: &Run<'_>, node: &Node) -> bool {
     let acted = if run.status.reboots { run.has_new_boot(node) } else { has_succeeded(run) };
     mutant!(TakesOldBoot => let acted = true);
-    acted && Run::is_ready(node)
+    acted && node.is_ready()
 }
 
 fn timeout_outcome(run: &Run<'_>, node: &Node) -> (Outcome, String) {
     let limit = run.status.limits.as_ref().map_or(0, |limits| limits.return_seconds);
     let limit = crate::text::duration(limit);
-    if !Run::is_ready(node) {
+    if !node.is_ready() {
         return (Outcome::NodeNotBack, format!("the node is not Ready {limit} after the action started"));
     }
     if let Some(failure) = &run.status.action_failure {

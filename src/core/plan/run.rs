@@ -169,15 +169,11 @@ impl<'a> Run<'a> {
                     };
                 }
                 // The target itself is malformed.
-                Item::Malformed(bad) if bad.object == format!("Node {}", self.node_name()) => return Target::Unknown,
+                Item::Malformed(bad) if bad.object.is_named(self.node_name()) => return Target::Unknown,
                 _ => {}
             }
         }
         Target::Gone
-    }
-
-    pub(super) fn is_ready(node: &Node) -> bool {
-        node.condition("Ready").is_some_and(|ready| ready.status == crate::facts::TriState::True)
     }
 
     /// The action pod of this run.
@@ -194,7 +190,7 @@ impl<'a> Run<'a> {
         let Some(pods) = pods else { return ActionPod::Unreadable };
         let found = pods.iter().find_map(|item| match item {
             Item::Good(pod) if pod.metadata.name == name => Some(ActionPod::Found(pod)),
-            Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(ActionPod::Unreadable),
+            Item::Malformed(bad) if bad.object.is_named(name) => Some(ActionPod::Unreadable),
             _ => None,
         });
         found.unwrap_or(ActionPod::Missing)

@@ -59,7 +59,7 @@ pub(super) fn daemon_sets<'a>(
     let policy = crate::gates::spec_of(crate::api::GateId::Workloads).map(|gate| gate.policy(input.settings));
     let severity = if policy == Some(Policy::Require) { Status::Block } else { Status::Warn };
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
-    let is_away = |node: &&Node| nodes_of::not_ready(node).is_some() && nodes_of::is_ignored(input.settings, node);
+    let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
     let excused = i64::try_from(request.facts.nodes.good().filter(is_away).count()).unwrap_or(0);
     for one in &all {
         let is_unrelated = one.lacks_pods() && one.metadata.namespace != input.settings.longhorn.namespace;

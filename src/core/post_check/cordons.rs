@@ -6,9 +6,9 @@
 use super::checks::{SHOWN, checked_nodes};
 use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_OWNER, FIELD_MANAGER};
-use crate::api::{Evidence, Hold, Owner, Reason, SourceId, is_expired};
+use crate::api::{Evidence, Owner, Reason, SourceId};
 use crate::facts::{Maintenance, Node, Observation};
-use crate::gates::reading::document;
+use crate::gates::reading::{active, document};
 use crate::gates::{Draft, GateInput, Read};
 use crate::kured::active_entries;
 
@@ -70,7 +70,8 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
         CordonOwner::Unknown => "cordoned by maint for an unknown run".to_owned(),
     };
     let evidence = Evidence::new(format!("Node {name}"), "spec.unschedulable", &by, "not cordoned, or on hold");
-    if let Some(hold) = active_hold(draft, request, node) {
+    let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
+    if let Some(hold) = active(draft, &evidence.object, &field, node.hold(request.now)) {
         let message = format!("node {name} is {by}, and {} put it on hold: {}", hold.by, hold.reason);
         return draft.warn(Reason::NodeOnHold, message, evidence);
     }
@@ -109,12 +110,4 @@ fn cordon_owner<'a>(draft: &mut Draft<'_>, node: &'a Node, records: Option<&[&'a
         Some(record) => CordonOwner::Ended(record),
         None => CordonOwner::NoRecord(owner.maintenance),
     }
-}
-
-/// The node's hold, unless it has expired.
-fn active_hold(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node) -> Option<Hold> {
-    let text = node.metadata.annotations.get(ANNOTATION_HOLD)?;
-    let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
-    let hold = document::<Hold>(draft, &format!("Node {}", node.metadata.name), &field, text)?;
-    (!is_expired(hold.until, request.now)).then_some(hold)
 }

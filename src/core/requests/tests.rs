@@ -231,15 +231,19 @@ fn a_trigger_gets_an_action_that_can_reboot() {
 
 #[test]
 fn a_roll_takes_workers_first_and_the_leaders_node_last() {
-    let documents = [("a", true), ("b", false), ("c", true), ("d", false)].map(|(name, is_server)| {
-        let mut node = node(name);
-        label(&mut node, if is_server { "node-role.kubernetes.io/control-plane" } else { "other" }, "");
-        node
-    });
+    let mut documents = ["a", "b", "c", "d", "e", "f"].map(node);
+    for document in &mut documents {
+        label(document, "other", "");
+        condition(document, "False");
+    }
+    label(&mut documents[0], "node-role.kubernetes.io/control-plane", "");
+    documents[2]["status"]["conditions"] = json!([{"type": "EtcdIsVoter", "status": "True"}]);
+    let mut settings = Settings::default();
+    settings.control_plane.etcd_members = vec!["e".to_owned()];
     let listed = good::<Node>(&documents);
-    for (leader, expected) in [(None, "bdac"), (Some("a"), "bdca"), (Some("b"), "dacb")] {
+    for (leader, expected) in [(None, "bdface"), (Some("a"), "bdfcea"), (Some("b"), "dfaceb")] {
         let mut nodes: Vec<&Node> = listed.good().collect();
-        sort_for_roll(&mut nodes, leader);
+        sort_for_roll(&mut nodes, &settings, leader);
         assert_eq!(nodes.iter().map(|node| node.metadata.name.as_str()).collect::<String>(), expected);
     }
 }

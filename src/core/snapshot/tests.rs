@@ -95,3 +95,25 @@ fn each_kind_is_listed_once_and_only_where_a_source_reads_it() {
     assert_eq!(namespaces("configmaps/cilium-config"), None);
     assert_eq!(lists.last().map(|list| list.spec.kind), Some("Lease"));
 }
+
+#[test]
+fn a_taint_of_an_older_snapshot_matches_any_value() {
+    let node = json!({"metadata": {"name": "n1"}, "status": {"nodeInfo": {"bootID": "b"}},
+        "spec": {"taints": [{"key": "tier", "effect": "NoSchedule"}]}});
+    let pod =
+        json!({"metadata": {"name": "web"}, "status": {}, "spec": {"tolerations": [{"key": "tier", "value": "a"}]}});
+    let Item::Good(pod) = Pod::item(&pod) else { panic!("a malformed pod") };
+    let at = Timestamp::UNIX_EPOCH;
+    let current = json!(Snapshot::new(Facts::default(), &[], &Settings::default(), None, at));
+    let mut older = current.clone();
+    older.as_object_mut().expect("an object").remove("hasTaintValues");
+    let alert = json!({"malformed": {"object": "Alert without a name", "path": "labels", "problem": "is missing"}});
+    older["alerts"] = json!({"state": "known", "at": at, "value": [alert]});
+    for (description, is_tolerated) in [(current, false), (older, true)] {
+        let mut facts =
+            Facts { nodes: Observation::Known { value: vec![Source::item(&node)], at }, ..Facts::default() };
+        serde_json::from_value::<Snapshot>(description.clone()).expect("a description").restore(&mut facts);
+        assert_eq!(pod.placement.tolerates(&facts.nodes.named("n1").expect("the node").taints[0]), is_tolerated);
+        assert_eq!(json!(facts.alerts), description["alerts"]);
+    }
+}

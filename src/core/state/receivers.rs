@@ -79,9 +79,7 @@ impl ReceiverKeys {
 }
 
 fn read<T: DeserializeOwned>(facts: &Facts, settings: &Settings, name: &str, key: &str) -> Option<T> {
-    let own = |namespace: &str| namespace == settings.namespace || namespace.is_empty();
-    let map = facts.config_maps.good().find(|map| map.metadata.name == name && own(&map.metadata.namespace))?;
-    serde_json::from_str(map.data.get(key)?).ok()
+    serde_json::from_str(facts.config_map(settings, name)?.data.get(key)?).ok()
 }
 
 impl TestRequest {

@@ -116,7 +116,7 @@ fn removes_a_server_only_when_its_node_is_deleted() {
                 *facts = self::facts(world);
                 if let Observation::Known { value, .. } = &mut facts.nodes {
                     value.push(Item::Malformed(Malformed {
-                        object: "Node x".into(),
+                        object: Box::new("Node x".to_owned().into()),
                         path: "spec".into(),
                         problem: "odd".into(),
                     }));

@@ -202,14 +202,13 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
                 return None;
             }
         };
-        let own = format!("ConfigMap {}/{}", self.settings.namespace, names::STATE_CONFIG_MAP);
         for item in maps {
             match item {
                 Item::Good(ConfigMap { metadata, data }) if metadata.name == names::STATE_CONFIG_MAP => {
                     let resource_version = Some(metadata.resource_version);
                     return Some(StoredState { resource_version, uid: metadata.uid, data });
                 }
-                Item::Malformed(malformed) if malformed.object == own => {
+                Item::Malformed(malformed) if malformed.object.is_named(names::STATE_CONFIG_MAP) => {
                     tracing::warn!(%malformed, "failed to parse {}", names::STATE_CONFIG_MAP);
                     return None;
                 }

@@ -71,17 +71,7 @@ pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer
 
 /// Returns the columns of the matrix: all nodes that have a name, including malformed ones.
 pub(super) fn node_names(facts: &Facts) -> Vec<String> {
-    let mut found: Vec<String> = facts
-        .nodes
-        .known()
-        .into_iter()
-        .flatten()
-        .filter_map(|item| match item {
-            Item::Good(node) => Some(node.metadata.name.clone()),
-            Item::Malformed(malformed) => malformed.object.strip_prefix("Node ").map(str::to_owned),
-        })
-        .filter(|name| !name.contains(' '))
-        .collect();
+    let mut found: Vec<String> = facts.nodes.names().filter(|name| !name.contains(' ')).map(str::to_owned).collect();
     found.sort();
     found
 }
@@ -146,7 +136,7 @@ impl ServerSet<'_> {
                     origin: Origin::Label,
                 },
                 Item::Malformed(malformed) => {
-                    let name = malformed.object.strip_prefix("Node ").unwrap_or(&malformed.object).to_owned();
+                    let name = malformed.object.short().to_owned();
                     let origin = Origin::MalformedNode { problem: malformed.to_string() };
                     ExpectedServer { node: Some(name.clone()), name, address: None, origin }
                 }
@@ -170,7 +160,7 @@ impl ServerSet<'_> {
         for item in items {
             let map = match item {
                 Item::Good(map) if map.metadata.name == name => map,
-                Item::Malformed(malformed) if malformed.object == at => {
+                Item::Malformed(malformed) if malformed.object.is_named(name) => {
                     return Err((FailureKind::Partial, malformed.to_string()));
                 }
                 _ => continue,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use kube::api::ListParams;
-use maint_core::facts::{Item, Malformed, Source, SourceSpec};
+use maint_core::facts::{Item, Malformed, ObjectName, Source, SourceSpec};
 use maint_core::matrix::classify::one_line;
 use serde::Deserialize;
 use serde_json::Value;
@@ -194,7 +194,7 @@ pub(super) fn decode<S: Source>(raw: &RawValue) -> Item<S> {
         Ok(value) => S::item(&value),
         // The page was valid JSON, so only parser limits fail here, such as out-of-range numbers or deep nesting.
         Err(error) => Item::Malformed(Malformed {
-            object: format!("{} without a name", S::SPEC.kind),
+            object: ObjectName::new(S::SPEC.kind, None, None).into(),
             path: "(entire object)".to_owned(),
             problem: format!("cannot be read: {}", one_line(&error.to_string())),
         }),

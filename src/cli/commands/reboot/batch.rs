@@ -63,7 +63,7 @@ pub(super) async fn run(
     let facts = session.facts(SOURCES).await;
     let mut nodes = select(args, &facts)?;
     let leader = session.leader_node(&facts).await;
-    sort_for_roll(&mut nodes, leader.as_deref());
+    sort_for_roll(&mut nodes, session.leader_settings(), leader.as_deref());
     let active = session.list(false).await?;
     let named = args.action.or(session.leader_settings().requests.action.filter(|_| args.tonight));
     let mut targets = Vec::with_capacity(nodes.len());
@@ -112,7 +112,7 @@ fn select<'a>(args: &Reboot, facts: &'a Facts) -> anyhow::Result<Vec<&'a Node>> 
     for item in node_items(facts)? {
         // Its labels are unknown, so it may be one of the selected nodes.
         if let Item::Malformed(bad) = item
-            && (args.nodes.is_empty() || bad.object.strip_prefix("Node ").is_some_and(is_named))
+            && (args.nodes.is_empty() || is_named(bad.object.short()))
         {
             return Err(Failure { exit: Exit::Unknown, text: bad.to_string() }.into());
         }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Phase, Status, Trigger};
 use maint_core::config::Mode;
-use maint_core::facts::{Facts, Item, Observation};
+use maint_core::facts::Facts;
 use maint_core::health::HealthInput;
 use maint_core::kured::{Gating, LockLocations, find_locks, inspect_lock};
 use maint_core::scheduling::queue::{Queue, node_of_replica};
@@ -18,17 +18,9 @@ use crate::cli::output::{Clock, WindowsReport, format_age};
 /// Returns kured's locks; none if they cannot be read, which the health verdict reports.
 pub(super) fn locks(facts: &Facts, now: Timestamp) -> Vec<LockEntryReport> {
     let LockLocations::Found(found) = find_locks(facts) else { return Vec::new() };
-    let nodes: BTreeSet<&str> = match &facts.nodes {
-        Observation::Known { value, .. } => value
-            .iter()
-            .filter_map(|item| match item {
-                Item::Good(node) => Some(node.metadata.name.as_str()),
-                Item::Malformed(bad) => bad.object.strip_prefix("Node "),
-            })
-            .collect(),
-        // The read error is already reported. Without the nodes, every holder would appear to be a deleted node.
-        _ => return Vec::new(),
-    };
+    // The read error is already reported. Without the nodes, every holder would appear to be a deleted node.
+    let Some(_) = facts.nodes.known() else { return Vec::new() };
+    let nodes: BTreeSet<&str> = facts.nodes.names().collect();
     let records: Vec<_> = facts.maintenances.good().collect();
     found
         .into_iter()

@@ -1,7 +1,10 @@
 //! A pod's ties to its node: local volumes, claims, node affinity and tolerations.
 
-use crate::facts::{Fields, Malformed};
-use crate::selector::LabelSelector;
+use std::cmp::Ordering;
+
+use crate::api::Lenient;
+use crate::facts::{Fields, Malformed, Node, Shared, Taint, TaintEffect};
+use crate::selector::{LabelSelector, Labels};
 
 /// A pod's ties to its node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -16,8 +19,38 @@ pub struct Placement {
     /// The label expressions of the required node affinity. A node must match one term. Empty means any node, or an
     /// operator that maint does not evaluate (`Gt`, `Lt`).
     pub node_terms: Vec<LabelSelector>,
-    /// Whether the pod tolerates `node.kubernetes.io/unschedulable` and so can return to a cordoned node.
-    pub tolerates_cordon: bool,
+    /// `spec.nodeSelector`
+    pub node_selector: Labels,
+    /// The tolerations without a time limit. The others only delay an eviction.
+    tolerations: Shared<Vec<Toleration>>,
+}
+
+/// An entry of `spec.tolerations`. A field that is not set is empty.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Toleration {
+    key: String,
+    operator: String,
+    value: String,
+    effect: String,
+}
+
+impl Toleration {
+    /// Follows `Toleration.ToleratesTaint` of core/v1.
+    fn matches(&self, taint: &Taint) -> bool {
+        let compare = |wanted| {
+            let numbers = |value: &String| Some(value.parse::<i64>().ok()?.cmp(&self.value.parse().ok()?));
+            taint.value.as_ref().is_none_or(|value| numbers(value) == Some(wanted))
+        };
+        (self.effect.is_empty() || self.effect == taint.effect.as_str())
+            && (self.key.is_empty() || self.key == taint.key)
+            && match self.operator.as_str() {
+                "Exists" => true,
+                "" | "Equal" => taint.value.as_ref().is_none_or(|value| *value == self.value),
+                "Lt" => compare(Ordering::Less),
+                "Gt" => compare(Ordering::Greater),
+                _ => false,
+            }
+    }
 }
 
 /// An `emptyDir` volume.
@@ -29,8 +62,7 @@ pub struct EmptyDir {
     pub in_memory: bool,
 }
 
-const HOST_NAME: &str = "kubernetes.io/hostname";
-const CORDONED: &str = "node.kubernetes.io/unschedulable";
+pub(super) const HOST_NAME: &str = "kubernetes.io/hostname";
 
 impl Placement {
     /// Reads a pod's `spec`.
@@ -52,13 +84,25 @@ impl Placement {
         }
         let terms = required_terms(spec)?;
         let node_terms = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>().unwrap_or_default();
-        Ok(Self {
-            empty_dirs,
-            claims,
-            pinned_to: pins(spec, &terms)?,
-            node_terms,
-            tolerates_cordon: tolerates_cordon(spec)?,
-        })
+        let node_selector = Labels::from(spec.string_map("nodeSelector")?);
+        let pinned_to = pins(&node_selector, &terms)?;
+        Ok(Self { empty_dirs, claims, pinned_to, node_terms, node_selector, tolerations: tolerations(spec)?.into() })
+    }
+
+    /// Whether the pod tolerates the taint without a time limit.
+    pub fn tolerates(&self, taint: &Taint) -> bool {
+        self.tolerations.iter().any(|toleration| toleration.matches(taint))
+    }
+
+    /// Whether the pod tolerates the taint of a cordon, and so can return to a cordoned node.
+    pub fn tolerates_cordon(&self) -> bool {
+        let (key, effect) = (Node::UNSCHEDULABLE_TAINT.to_owned(), Lenient::Known(TaintEffect::NoSchedule));
+        self.tolerates(&Taint { key, value: Some(String::new()), effect, added: None })
+    }
+
+    /// Whether the pod's spec names this node and no other.
+    pub fn names_only(&self, node: &str) -> bool {
+        !self.pinned_to.is_empty() && self.pinned_to.iter().all(|name| name == node)
     }
 }
 
@@ -69,9 +113,9 @@ fn required_terms<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
     required.map_or(Ok(Vec::new()), |required| required.objects("nodeSelectorTerms"))
 }
 
-fn pins(spec: &Fields<'_>, terms: &[Fields<'_>]) -> Result<Vec<String>, Malformed> {
-    if let Some(name) = spec.string_map("nodeSelector")?.remove(HOST_NAME) {
-        return Ok(vec![name]);
+fn pins(node_selector: &Labels, terms: &[Fields<'_>]) -> Result<Vec<String>, Malformed> {
+    if let Some(name) = node_selector.get(HOST_NAME) {
+        return Ok(vec![name.clone()]);
     }
     let mut names = Vec::new();
     // Terms are ORed, so a term that names no node allows any node.
@@ -95,19 +139,16 @@ fn named(term: &Fields<'_>, list: &str, key: &str) -> Result<Option<Vec<String>>
     Ok(None)
 }
 
-fn tolerates_cordon(spec: &Fields<'_>) -> Result<bool, Malformed> {
-    for toleration in spec.objects("tolerations")? {
-        let effect = toleration.optional_str("effect")?.unwrap_or_default();
-        let key = toleration.optional_str("key")?.unwrap_or_default();
-        let exists = toleration.optional_str("operator")? == Some("Exists");
-        // An empty key with Exists tolerates every taint; the cordon's taint has no value (Toleration, core/v1).
-        let key_fits = key == CORDONED || (key.is_empty() && exists);
-        let value_fits = exists || toleration.optional_str("value")?.unwrap_or_default().is_empty();
-        if key_fits && value_fits && matches!(effect, "" | "NoSchedule") {
-            return Ok(true);
+fn tolerations(spec: &Fields<'_>) -> Result<Vec<Toleration>, Malformed> {
+    let mut found = Vec::new();
+    for entry in spec.objects("tolerations")? {
+        let text = |key| entry.optional_str(key).map(|text| text.unwrap_or_default().to_owned());
+        if entry.optional_i64("tolerationSeconds")?.is_none() {
+            let (key, operator) = (text("key")?, text("operator")?);
+            found.push(Toleration { key, operator, value: text("value")?, effect: text("effect")? });
         }
     }
-    Ok(false)
+    Ok(found)
 }
 
 #[cfg(test)]
@@ -118,7 +159,7 @@ mod tests {
 
     fn placement(spec: Value) -> Placement {
         let document = json!({"spec": spec});
-        let root = Fields::root("Pod shop/web-0", &document).expect("an object");
+        let root = Fields::root("Pod", &document).expect("an object");
         Placement::of(&root.object("spec").expect("a spec")).expect("a valid spec")
     }
 
@@ -158,6 +199,7 @@ mod tests {
 
     #[test]
     fn detects_cordon_tolerations() {
+        const CORDONED: &str = Node::UNSCHEDULABLE_TAINT;
         let rows = [
             ("none", json!([]), false),
             ("all taints", json!([{"operator": "Exists"}]), true),
@@ -167,7 +209,7 @@ mod tests {
             ("another taint", json!([{"key": "dedicated", "operator": "Exists"}]), false),
         ];
         for (row, tolerations, expected) in rows {
-            assert_eq!(placement(json!({"tolerations": tolerations})).tolerates_cordon, expected, "{row}");
+            assert_eq!(placement(json!({"tolerations": tolerations})).tolerates_cordon(), expected, "{row}");
         }
     }
 }

@@ -14,10 +14,7 @@ use crate::gates::{Draft, GateInput};
 use crate::mutant;
 use members::{Member, Signal};
 
-pub(crate) use members::{has_voter_condition, is_marked};
-
 /// The condition that the etcd leader writes on member nodes at least every 5 minutes (k3s 1.26.11 and later).
-const CONDITION: &str = "EtcdIsVoter";
 const FIELD: &str = "status.conditions[EtcdIsVoter]";
 /// The evidence field of a lost quorum.
 pub(crate) const REMAINING_VOTERS: &str = "healthy voters without the target";
@@ -171,7 +168,7 @@ fn pod_health(draft: &mut Draft<'_>, node: &str, pod: Option<&Pod>) -> Health {
 fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node) -> Health {
     let name = &member.metadata.name;
     let object = format!("Node {name}");
-    let Some(voter) = member.condition(CONDITION) else {
+    let Some(voter) = member.condition(Node::VOTER_CONDITION) else {
         draft.unknown(
             Reason::EtcdMemberNotVoter,
             format!(
@@ -208,7 +205,9 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
 
 /// Warns if the target is not a voter. That must not block the maintenance that may fix it.
 fn warn_if_target_not_voter(draft: &mut Draft<'_>, target: &Node) {
-    let Some(voter) = target.condition(CONDITION).filter(|voter| voter.status != TriState::True) else { return };
+    let Some(voter) = target.condition(Node::VOTER_CONDITION).filter(|voter| voter.status != TriState::True) else {
+        return;
+    };
     let (name, value) = (&target.metadata.name, format!("{} ({})", voter.status.as_str(), voter.reason));
     let message = format!("the target {name} is not an etcd voter: EtcdIsVoter is {value}");
     draft.warn(Reason::EtcdMemberNotVoter, message, Evidence::new(format!("Node {name}"), FIELD, value, "True"));
@@ -242,7 +241,7 @@ fn verify(
         return format!("etcd member {name} is back");
     }
     let field = "status.conditions[EtcdIsVoter].lastHeartbeatTime";
-    let heartbeat = target.node.condition(CONDITION).and_then(|voter| voter.last_heartbeat);
+    let heartbeat = target.node.condition(Node::VOTER_CONDITION).and_then(|voter| voter.last_heartbeat);
     let returned = input.run.and_then(|run| run.returned_at);
     let (Some(heartbeat), Some(returned)) = (heartbeat, returned) else {
         draft.unknown(
@@ -254,7 +253,7 @@ fn verify(
     };
     // k3s writes a change at once and the next heartbeat 5 minutes later (`setEtcdStatusCondition`). The member can
     // rejoin before its node is Ready.
-    let changed = target.node.condition(CONDITION).and_then(|voter| voter.last_transition);
+    let changed = target.node.condition(Node::VOTER_CONDITION).and_then(|voter| voter.last_transition);
     let rejoined = input.run.and_then(|run| run.committed_at).is_some_and(|committed| changed > Some(committed));
     if heartbeat > returned || rejoined {
         return format!("etcd member {name} is a voter again");

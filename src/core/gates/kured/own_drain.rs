@@ -18,7 +18,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let name = entry.pod.metadata.full_name();
         let object = format!("Pod {name}");
         let is_own = entry.disposition == Disposition::Stays(StayReason::Own);
-        if is_own && !entry.pod.placement.tolerates_cordon {
+        if is_own && !entry.pod.placement.tolerates_cordon() {
             let message = format!(
                 "kured's drain would evict maint's pod {name}, whose replacement could start on no node, so {} would \
                  stay cordoned; {REMEDY}",

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::super::support::longhorn_settings::LonghornSettings;
-use super::super::support::nodes::others;
 use super::super::support::reading::require_readable;
 use super::super::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
 use super::super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::longhorn::{Attachment, BackingImage, Engine, EngineImage, InstanceManager, Node, Replica, Volume};
 use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, Source, TriState};
+use crate::gates::support::batch::nodes_that;
 
 /// A problem that the gate found.
 #[derive(Debug)]
@@ -127,7 +127,7 @@ impl<'a> System<'a> {
             engines_complete: false,
             unreadable: unreadable(&facts.longhorn_nodes),
             budgets: None,
-            ignored: ignored(input),
+            ignored: nodes_that(input, |node| node.is_ignored(input.settings)),
             busy: crate::gates::parallel::busy_nodes(input),
         };
         if verify {
@@ -222,7 +222,7 @@ impl<'a> System<'a> {
         self.members.contains_key(name) || self.unreadable.contains(name)
     }
 
-    /// Whether the settings ignore this node. Control-plane nodes and the target are never ignored.
+    /// Whether the settings ignore this node. Servers and the target are never ignored.
     pub fn is_ignored(&self, name: &str) -> bool {
         name != self.input.target && self.ignored.contains(name)
     }
@@ -259,16 +259,10 @@ pub(super) fn label(volume: &Volume) -> String {
 fn unreadable<T>(listed: &Listed<T>) -> BTreeSet<&str> {
     let items = listed.known().into_iter().flatten();
     let bad = items.filter_map(|item| match item {
-        Item::Malformed(malformed) => malformed.object.rsplit(['/', ' ']).next(),
+        Item::Malformed(malformed) => malformed.object.name.as_deref(),
         Item::Good(_) => None,
     });
     bad.collect()
-}
-
-fn ignored<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    let all: Vec<&crate::facts::Node> = input.facts.nodes.good().collect();
-    let counted: BTreeSet<&str> = others(input, &all).iter().map(|node| node.metadata.name.as_str()).collect();
-    all.iter().map(|node| node.metadata.name.as_str()).filter(|name| !counted.contains(name)).collect()
 }
 
 /// The names of the budgets in Longhorn's namespace. Returns `None` and adds an unknown to the draft if the list is

@@ -46,7 +46,7 @@ impl<'a> AgentChecker<'a> {
         };
         let mut checked = Vec::new();
         if with_others {
-            checked.extend(nodes::idle_others(input, all).into_iter().filter(|node| !nodes::is_down(node)));
+            checked.extend(nodes::idle_others(input, all).into_iter().filter(|node| !node.is_down()));
         }
         if input.moment != Moment::Handover {
             checked.extend(target);

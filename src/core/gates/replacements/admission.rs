@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pods;
 use crate::api::{Action, Evidence, Reason, SourceId, names};
-use crate::drain::{PodEntry, is_only_node};
+use crate::drain::{PodEntry, is_only_node, is_pinned};
 use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
@@ -120,9 +120,7 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
     let target = input.target;
     // With one node, every pod waits for the uncordon.
     let is_alone = is_only_node(input.facts);
-    let can_move = |pod: &Pod| {
-        is_alone || pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != target)
-    };
+    let can_move = |pod: &Pod| is_alone || !is_pinned(pod, target, input.facts);
     let mut lost: Vec<(&Backend<'a>, Vec<&Pod>)> =
         backends.iter().filter_map(|backend| Some((backend, evicted_together(backend, target, evicted)?))).collect();
     if is_alone {

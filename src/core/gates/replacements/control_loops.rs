@@ -44,6 +44,6 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 /// leftover (k3s `pkg/daemons/control/server.go`).
 fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let mut servers: Vec<&Node> = required(draft, SourceId::Nodes, &input.facts.nodes).unwrap_or_default();
-    servers.retain(|node| node.is_control_plane() || node.is_etcd());
+    servers.retain(|node| node.is_server(input.settings));
     matches!(servers.as_slice(), [server] if server.distribution == Distribution::K3s && !server.is_etcd())
 }

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pods;
 use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::{DaemonSet, Node, PersistentVolume, Pod};
+use crate::facts::{Constraints, DaemonSet, Node, PersistentVolume, Pod, Taints};
 use crate::gates::support::parallel::{OtherRuns, tolerated_failures};
 use crate::gates::support::reading::required;
-use crate::gates::support::{nodes, storage};
+use crate::gates::support::storage;
 use crate::gates::{Draft, GateInput};
 
 /// Names or selector values of the DaemonSets that every pod depends on, from their upstream manifests and charts.
@@ -80,9 +80,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
         volumes = required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
     }
     let (other_runs, limit) = (OtherRuns::of(input), tolerated_failures(input));
-    let is_checked = |node: &&Node| {
-        !nodes::is_down(node) && !nodes::is_ignored(input.settings, node) && !other_runs.has(&node.metadata.name)
-    };
+    let is_checked =
+        |node: &&Node| !node.is_down() && !node.is_ignored(input.settings) && !other_runs.has(&node.metadata.name);
     let checked: Vec<&Node> = all_nodes.into_iter().filter(is_checked).collect();
     for set in sets {
         let served = served_volumes(input, set, &volumes);
@@ -100,7 +99,12 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
                 Pods::Any => (!is_tolerated).then(|| "new pods cannot work there".to_owned()),
                 Pods::Evicted(evicted) => evicted.iter().map(|entry| entry.pod).find_map(|pod| {
                     let needs_it = serves_all_pods(set) || served.iter().any(|volume| volume.is_used_by(pod));
-                    let fits = |node: &Node| can_receive(input, node, pod, &volumes);
+                    let constraints = Constraints::of(pod, input.facts);
+                    let fits = |node: &Node| {
+                        node.metadata.name != input.target
+                            && !node.is_cordoned()
+                            && constraints.allow(node, Taints::All)
+                    };
                     let has_alternative = || is_tolerated && checked.iter().copied().filter(is_healthy).any(fits);
                     (needs_it && fits(node) && !has_alternative())
                         .then(|| format!("the replacement of pod {} could not work there", pod.metadata.full_name()))
@@ -146,17 +150,4 @@ fn broken_nodes<'a>(set: &DaemonSet, pods: &[&Pod], nodes: &[&'a Node]) -> Vec<(
         None => is_missing_pods.then(|| "no pod".to_owned()),
     };
     nodes.iter().filter_map(|&node| Some((node, cause(node)?))).collect()
-}
-
-/// Whether the scheduler may place the replacement of a pod on this node.
-fn can_receive(input: &GateInput<'_>, node: &Node, pod: &Pod, volumes: &[&PersistentVolume]) -> bool {
-    let (name, pinned) = (&node.metadata.name, &pod.placement.pinned_to);
-    let can_mount = |volume: &&PersistentVolume| {
-        volume.nodes.is_empty() || volume.nodes.iter().any(|term| term.matches(&node.metadata.labels))
-    };
-    name != input.target
-        && !node.is_cordoned()
-        && (pinned.is_empty() || pinned.contains(name))
-        && pod.demand.as_ref().is_none_or(|demand| node.admits(demand))
-        && volumes.iter().filter(|volume| volume.is_used_by(pod)).all(can_mount)
 }

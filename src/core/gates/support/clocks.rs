@@ -7,7 +7,6 @@
 
 use std::collections::BTreeSet;
 
-use super::nodes;
 use super::reading::required;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::Lease;
@@ -22,11 +21,8 @@ const LEASE_SECONDS: i64 = 40;
 pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some(all) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
     let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
-    let ready: BTreeSet<&str> = all
-        .into_iter()
-        .filter(|node| nodes::not_ready(node).is_none())
-        .map(|node| node.metadata.name.as_str())
-        .collect();
+    let ready: BTreeSet<&str> =
+        all.into_iter().filter(|node| node.is_ready()).map(|node| node.metadata.name.as_str()).collect();
     let mut ages: Vec<(i64, &Lease)> = leases
         .into_iter()
         .filter(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE)

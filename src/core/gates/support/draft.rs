@@ -65,7 +65,7 @@ impl<'a> Draft<'a> {
                             Reason::ObservationMalformed,
                             format!("{malformed}"),
                             Evidence::new(
-                                &malformed.object,
+                                malformed.object.to_string(),
                                 &malformed.path,
                                 malformed.problem.strip_prefix("is ").unwrap_or(&malformed.problem),
                                 "a valid value",
@@ -342,7 +342,11 @@ mod tests {
     fn malformed_item_is_unknown_and_valid_items_are_returned() {
         let case = Case::default();
         let input = case.input();
-        let bad = Malformed { object: "Node b".into(), path: "spec".into(), problem: "is missing".into() };
+        let bad = Malformed {
+            object: Box::new("Node b".to_owned().into()),
+            path: "spec".into(),
+            problem: "is missing".into(),
+        };
         let listed: Listed<u8> = Observation::Known { value: vec![Item::Good(1), Item::Malformed(bad)], at: input.now };
         let mut draft = Draft::new(GateId::Control, &input);
         assert!(matches!(draft.read(SourceId::Nodes, &listed), Read::Known(items) if items == [&1]));

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use super::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Pod, PodSelector, Resources};
-use crate::gates::control_plane::etcd;
+use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, Resources};
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 use crate::network::is_cilium;
@@ -72,7 +71,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::StaticPods | SourceId::WorkloadPods if is_small_cluster(facts, settings) => everything(),
         SourceId::StaticPods => control_plane(),
-        SourceId::ControlPlanePods if !facts.nodes.good().any(etcd::has_voter_condition) => control_plane(),
+        SourceId::ControlPlanePods if !facts.nodes.good().any(Node::has_voter_condition) => control_plane(),
         SourceId::WorkloadPods => {
             let on_target =
                 pods().filter(|pod| crate::gates::recovery::is_replaced(pod)).map(|pod| &pod.metadata.namespace);
@@ -132,5 +131,5 @@ pub(crate) fn needs_capacity(pod: &Pod) -> bool {
         && !pod.is_controlled_by("InstanceManager")
         && !pod.mirror;
     let runs = !pod.is_finished() && !pod.is_terminating();
-    moves && runs && pod.demand.as_ref().is_none_or(|demand| demand.requests != Resources::default())
+    moves && runs && pod.requests != Some(Resources::default())
 }

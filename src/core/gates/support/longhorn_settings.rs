@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::{Item, Malformed};
+use crate::facts::Item;
 use crate::gates::{Draft, GateInput, Read};
 
 /// The settings by name. A malformed setting only matters if a result depends on it.
@@ -72,11 +72,10 @@ impl<'a> LonghornSettings<'a> {
         }
         let values = items.iter().filter_map(|item| match item {
             Item::Good(setting) => Some((setting.metadata.name.as_str(), Ok(setting.value.as_str()))),
-            Item::Malformed(bad) if is_nameless(bad) => None,
-            Item::Malformed(bad) => bad.object.rsplit(['/', ' ']).next().map(|name| (name, Err(bad.to_string()))),
+            Item::Malformed(bad) => bad.object.name.as_deref().map(|name| (name, Err(bad.to_string()))),
         });
         let nameless = items.iter().find_map(|item| match item {
-            Item::Malformed(bad) if is_nameless(bad) => Some(bad.to_string()),
+            Item::Malformed(bad) if bad.object.name.is_none() => Some(bad.to_string()),
             _ => None,
         });
         Self { values: Some(values.collect()), nameless }
@@ -154,11 +153,6 @@ impl<'a> LonghornSettings<'a> {
         };
         Ok((policy, policy_name))
     }
-}
-
-/// Whether a malformed setting has no name and so cannot be identified.
-fn is_nameless(bad: &Malformed) -> bool {
-    bad.object.ends_with(" without a name")
 }
 
 fn value_for_engine(value: &str, data_engine: &str) -> Setting {

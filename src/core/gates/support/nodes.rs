@@ -1,12 +1,9 @@
 //! Node helpers that several gates share.
 
-use std::collections::BTreeSet;
-
 use jiff::Timestamp;
 
 use crate::api::Evidence;
-use crate::config::Settings;
-use crate::facts::{Lease, Node, TriState};
+use crate::facts::{Lease, Node};
 use crate::gates::GateInput;
 
 /// Returns the message, start time and evidence for a node that is not Ready, or `None` for a Ready node. A missing or
@@ -14,17 +11,12 @@ use crate::gates::GateInput;
 pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evidence)> {
     let name = &node.metadata.name;
     let (value, since) = match node.condition("Ready") {
-        Some(ready) if ready.status == TriState::True => return None,
+        _ if node.is_ready() => return None,
         Some(ready) => (format!("{} ({})", ready.status.as_str(), ready.reason), ready.last_transition),
         None => ("missing".to_owned(), None),
     };
     let evidence = Evidence::new(format!("Node {name}"), "status.conditions[Ready]", &value, "True");
     Some((format!("node {name} is not Ready: {value}"), since, evidence))
-}
-
-/// Whether a node is known to be not Ready. Gates skip failures on such a node. A missing condition does not qualify.
-pub(crate) fn is_down(node: &Node) -> bool {
-    node.condition("Ready").is_some_and(|ready| ready.status != TriState::True)
 }
 
 /// Whether the kubelet's Lease was renewed within the limit. A missing Lease counts as stale.
@@ -41,24 +33,17 @@ pub(crate) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: 
         .map(|renewed| input.now.duration_since(renewed).as_secs())
 }
 
-/// Whether the node is in `ignore_nodes`. Control-plane nodes are never ignored.
-pub(crate) fn is_ignored(settings: &Settings, node: &Node) -> bool {
-    !node.is_control_plane() && settings.limits.ignore_nodes.contains(&node.metadata.name)
-}
-
 /// Like [`others`], without the nodes that another run is maintaining in parallel.
 pub(crate) fn idle_others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a Node> {
     let busy = super::parallel::busy_nodes(input);
     others(input, nodes).into_iter().filter(|node| !busy.contains(node.metadata.name.as_str())).collect()
 }
 
-/// All nodes except the target and ignored nodes. Control-plane nodes are never ignored.
+/// All nodes except the target and ignored nodes.
 pub(crate) fn others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a Node> {
-    let ignored: BTreeSet<&String> = input.settings.limits.ignore_nodes.iter().collect();
     nodes
         .iter()
         .copied()
-        .filter(|node| node.metadata.name != input.target)
-        .filter(|node| !ignored.contains(&node.metadata.name) || node.is_control_plane())
+        .filter(|node| node.metadata.name != input.target && !node.is_ignored(input.settings))
         .collect()
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::facts::Maintenance;
-use crate::fleet::{self, Fleet, Place};
+use crate::fleet::{self, Fleet};
 use crate::gates::GateInput;
 
 /// The active runs of workers, which may include the target's. Empty if runs never overlap.
@@ -14,8 +14,7 @@ fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a Maintenance> {
     if !input.settings.is_parallel() || !input.facts.maintenances.good().any(fleet::is_active) {
         return Vec::new();
     }
-    let is_worker =
-        |name: &str| input.facts.nodes.named(name).is_some_and(|node| !Place::of(input.settings, node).is_server);
+    let is_worker = |name: &str| input.facts.nodes.named(name).is_some_and(|node| !node.is_server(input.settings));
     input.facts.maintenances.good().filter(|run| fleet::is_active(run) && is_worker(&run.node_name)).collect()
 }
 

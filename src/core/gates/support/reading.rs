@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::listing::{Listing, not_queried, read_built_in};
-use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId};
-use crate::facts::{FailureKind, Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
+use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId, UnreadableDocument};
+use crate::facts::{FailureKind, Listed, Maintenance, MirrorPod, Node, Observation, Pod, Restriction};
 use crate::gates::{Draft, GateInput, Read};
 
 /// The objects of a kind that every cluster serves. See [`built_in`].
@@ -66,26 +66,28 @@ pub(crate) const fn may_be_a_dump(input: &GateInput<'_>) -> bool {
 
 /// Parses a document from an annotation or a ConfigMap. A parse error becomes an unknown in the draft.
 pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &str, field: &str, text: &str) -> Option<T> {
-    match T::parse(text) {
-        Ok(document) => Some(document),
-        Err(error) => {
-            let shown = crate::text::shorten(text, 80);
-            draft.unknown(
-                Reason::ObservationMalformed,
-                format!("{object}: {field} {error}"),
-                Evidence::new(object, field, shown, format!("a valid {} document", T::KIND)),
-            );
-            None
-        }
+    T::parse(text).inspect_err(|error| unreadable(draft, object, field, text, error)).ok()
+}
+
+/// The halt or hold, if it is active. An unreadable one becomes an unknown in the draft.
+pub(crate) fn active<T>(draft: &mut Draft<'_>, object: &str, field: &str, restriction: Restriction<T>) -> Option<T> {
+    match restriction {
+        Restriction::Active(document) => return Some(document),
+        Restriction::Unreadable { text, error } => unreadable(draft, object, field, &text, &error),
+        Restriction::None | Restriction::Expired(_) => {}
     }
+    None
+}
+
+fn unreadable(draft: &mut Draft<'_>, object: &str, field: &str, text: &str, error: &UnreadableDocument) {
+    let wanted = format!("a valid {} document", error.kind);
+    let evidence = Evidence::new(object, field, crate::text::shorten(text, 80), wanted);
+    draft.unknown(Reason::ObservationMalformed, format!("{object}: {field} {error}"), evidence);
 }
 
 /// Whether a Node with this name exists, even if it is malformed.
 pub(crate) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
-    input.facts.nodes.known().into_iter().flatten().any(|item| match item {
-        Item::Good(node) => node.metadata.name == name,
-        Item::Malformed(malformed) => malformed.object.strip_prefix("Node ") == Some(name),
-    })
+    input.facts.nodes.names().any(|known| known == name)
 }
 
 /// The runs that have cordoned their node and not yet finished, by node name.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::longhorn::Volume;
-use crate::facts::{DaemonSet, Facts, Item, Listed, Node, Pod, TriState};
+use crate::facts::{DaemonSet, Facts, Item, Listed, Node, Pod};
 use crate::gates::{Draft, GateInput, Read};
 
 /// Reads a list that must exist. Returns `None` after recording an unknown in the draft.
@@ -53,10 +53,10 @@ impl<'a> NodeIndex<'a> {
     pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Self> {
         let list = required(draft, SourceId::Nodes, &input.facts.nodes, "every cluster has nodes")?;
         let unreadable = input.facts.nodes.known().into_iter().flatten().filter_map(|item| match item {
-            Item::Malformed(malformed) => malformed.object.strip_prefix("Node "),
+            Item::Malformed(malformed) => Some(malformed.object.short()),
             Item::Good(_) => None,
         });
-        let all_available = list.complete && list.items.iter().all(|node| is_ready(node) && !node.is_cordoned());
+        let all_available = list.complete && list.items.iter().all(|node| node.is_ready() && !node.is_cordoned());
         Some(Self {
             all_available,
             nodes: list.items.into_iter().map(|node| (node.metadata.name.as_str(), node)).collect(),
@@ -81,7 +81,7 @@ impl<'a> NodeIndex<'a> {
 
     /// Whether the node exists and reports `Ready=True`.
     pub fn is_ready(&self, name: &str) -> bool {
-        self.get(name).is_some_and(is_ready)
+        self.get(name).is_some_and(Node::is_ready)
     }
 
     /// Whether every node is Ready and uncordoned.
@@ -93,10 +93,6 @@ impl<'a> NodeIndex<'a> {
     pub fn is_schedulable(&self, name: &str) -> bool {
         self.nodes.get(name).is_some_and(|node| !node.is_cordoned())
     }
-}
-
-fn is_ready(node: &Node) -> bool {
-    node.condition("Ready").is_some_and(|condition| condition.status == TriState::True)
 }
 
 /// Whether the pod is a Longhorn instance manager.

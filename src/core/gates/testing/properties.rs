@@ -76,7 +76,7 @@ struct AddMalformed;
 impl Change for AddMalformed {
     fn list<T>(&self, listed: &mut Listed<T>) {
         if let Observation::Known { value, .. } = listed {
-            let object = "Object without a name".to_owned();
+            let object = crate::facts::ObjectName::new("Object", None, None).into();
             value.push(Item::Malformed(Malformed {
                 object,
                 path: "metadata".to_owned(),

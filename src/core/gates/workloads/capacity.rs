@@ -1,34 +1,34 @@
-//! Estimates whether the node's pods fit on the other nodes, using requests, node selectors and taints.
+//! Estimates whether the node's pods fit on the other nodes, by their requests and scheduling constraints.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::super::support::follow_up::{is_small_cluster, needs_capacity};
-use super::super::support::nodes;
 use super::super::{Draft, GateInput};
 use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::{Node, Pod, PodRequirements, Resources};
+use crate::facts::{Constraints, Node, Pod, Resources, Taints};
 
 /// Places the pods by best fit, largest first, and warns about those that do not fit. Returns `None` if capacity cannot
 /// be computed.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: Vec<&Pod>) -> Option<()> {
     let to_place = moving.into_iter().filter(|pod| needs_capacity(pod));
-    let mut to_place: Vec<(&Pod, &PodRequirements)> =
-        to_place.map(|pod| Some((pod, pod.demand.as_ref()?))).collect::<Option<_>>()?;
+    let mut to_place: Vec<(&Pod, Resources)> = to_place.map(|pod| Some((pod, pod.requests?))).collect::<Option<_>>()?;
     if to_place.is_empty() {
         return Some(());
     }
     let mut free = free_capacity(draft, input)?;
-    to_place.sort_by_key(|(_, demand)| Reverse((demand.requests.bytes, demand.requests.millicores)));
-    for (pod, demand) in to_place {
-        let fitting = free.values_mut().filter(|(node, left)| node.admits(demand) && left.can_fit(demand.requests));
+    to_place.sort_by_key(|(_, requests)| Reverse((requests.bytes, requests.millicores)));
+    for (pod, requests) in to_place {
+        let constraints = Constraints::of(pod, input.facts);
+        let fitting =
+            free.values_mut().filter(|(node, left)| constraints.allow(node, Taints::All) && left.can_fit(requests));
         if let Some((_, left)) = fitting.min_by_key(|(_, left)| left.bytes) {
-            *left = left.combine(demand.requests, u64::saturating_sub);
+            *left = left.combine(requests, u64::saturating_sub);
             continue;
         }
         let name = pod.metadata.full_name();
-        let message = format!("pod {name} ({}) does not fit on any other node", demand.requests);
+        let message = format!("pod {name} ({requests}) does not fit on any other node");
         let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough capacity", "0", ">= 1");
         draft.warn(Reason::NoRoomElsewhere, message, evidence);
     }
@@ -45,14 +45,14 @@ fn free_capacity<'a>(
     }
     let mut free = BTreeMap::new();
     for node in read_or_warn(draft, input, SourceId::Nodes, &input.facts.nodes)? {
-        if node.metadata.name != input.target && !node.is_cordoned() && nodes::not_ready(node).is_none() {
+        if node.metadata.name != input.target && !node.is_cordoned() && node.is_ready() {
             free.insert(node.metadata.name.as_str(), (node, node.allocatable?));
         }
     }
     for pod in read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods)? {
         let node = pod.node_name.as_deref().filter(|_| !pod.is_finished());
         if let Some((_, left)) = node.and_then(|node| free.get_mut(node)) {
-            *left = left.combine(pod.demand.as_ref()?.requests, u64::saturating_sub);
+            *left = left.combine(pod.requests?, u64::saturating_sub);
         }
     }
     Some(free)

@@ -20,9 +20,7 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
     identity_providers(draft, input, &target_pods);
     jobs(draft, input, view);
     // The drain plan already reports pods that are pinned to this node.
-    let can_move = |pod: &&Pod| {
-        pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != input.target)
-    };
+    let can_move = |pod: &&Pod| !pod.placement.names_only(input.target);
     let mut moving: Vec<&Pod> = view
         .to_evict()
         .filter(|entry| entry.returns != Some(ReturnCause::NodeName))
@@ -140,9 +138,7 @@ fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &m
     let Some(nodes) = read_or_warn(draft, input, SourceId::Nodes, &facts.nodes) else { return };
     for volume in volumes.into_iter().filter(|volume| !volume.nodes.is_empty()) {
         let Some((namespace, claim)) = &volume.claim else { continue };
-        let mounts = |node: &&Node| {
-            node.metadata.name != target && volume.nodes.iter().any(|term| term.matches(&node.metadata.labels))
-        };
+        let mounts = |node: &&Node| node.metadata.name != target && node.matches_any(&volume.nodes);
         let is_pinned = |pod: &mut &Pod| {
             pod.metadata.namespace == *namespace && pod.placement.claims.contains(claim) && !nodes.iter().any(mounts)
         };

@@ -14,7 +14,7 @@ pub(super) fn check_start<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, v
     for entry in &view.entries {
         let metadata = &entry.pod.metadata;
         let name = metadata.full_name();
-        if entry.disposition == Disposition::Stays(StayReason::Own) && !entry.pod.placement.tolerates_cordon {
+        if entry.disposition == Disposition::Stays(StayReason::Own) && !entry.pod.placement.tolerates_cordon() {
             let message = format!(
                 "maint's pod {name} stays, because no other node admits it; if the reboot ends it, its replacement \
                  cannot start on the cordoned node"

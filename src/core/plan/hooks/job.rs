@@ -21,7 +21,7 @@ fn read<'a, T>(run: &Run<'a>, listed: &'a Listed<T>, name: &str) -> Option<Vec<&
     for item in run.current(listed, Job::HOOKS.max_age_seconds)? {
         match item {
             Item::Good(one) => found.push(one),
-            Item::Malformed(bad) if bad.object.contains(name) => return None,
+            Item::Malformed(bad) if bad.object.short().contains(name) => return None,
             Item::Malformed(_) => {}
         }
     }

@@ -11,7 +11,6 @@ use crate::api::{Action, after};
 use crate::config::Pool;
 use crate::facts::Node;
 use crate::fleet::{CanaryNode, Members, Order, Place, Quorums, Stage, is_active};
-use crate::gates::nodes;
 use crate::gates::reading::departure;
 use crate::preview::Input;
 use crate::scheduling::queue::{Queue, Usage};
@@ -136,8 +135,8 @@ impl<'a> Timeline<'a> {
         let soaking = settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now));
         slots.extend(soaking.map(|(node, frees)| idle(node, frees)));
         let is_down = |node: &&Node| {
-            let is_unavailable = node.is_cordoned() || departure(node).is_some() || nodes::not_ready(node).is_some();
-            is_unavailable && !nodes::is_ignored(settings, node)
+            let is_unavailable = node.is_cordoned() || departure(node).is_some() || !node.is_ready();
+            is_unavailable && !node.is_ignored(settings)
         };
         slots.extend(facts.nodes.good().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
         let held = facts.maintenances.good().filter(|run| run.in_flight() && !is_active(run));

@@ -1,6 +1,5 @@
 //! Discovers the nodes that run an etcd member.
 
-use super::CONDITION;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Distribution, Node, Pod};
 use crate::gates::support::listing::Listing;
@@ -40,7 +39,7 @@ pub(super) fn find<'a>(
         return None;
     }
     let mut pods = Vec::new();
-    if !nodes.items.iter().any(|node| has_voter_condition(node)) {
+    if !nodes.items.iter().any(|node| node.has_voter_condition()) {
         pods = mirror_pods(draft, SourceId::ControlPlanePods, &input.facts.control_plane_pods)
             .filter(|pods| pods.complete)?
             .items;
@@ -50,7 +49,7 @@ pub(super) fn find<'a>(
     // A member whose manifest was lost has no pod but still counts toward quorum.
     let is_stacked = nodes.items.iter().any(|node| node.is_control_plane() && pod_on(node).is_some());
     let signal = |node: &Node| match pod_on(node) {
-        _ if has_voter_condition(node) => Some(Signal::Condition),
+        _ if node.has_voter_condition() => Some(Signal::Condition),
         Some(pod) => Some(Signal::StaticPod(Some(pod))),
         None if !declared.is_empty() => declared.contains(&node.metadata.name).then_some(if pods.is_empty() {
             Signal::NodeOnly
@@ -91,14 +90,4 @@ pub(super) fn explain_absence(
             Some(String::new())
         }
     }
-}
-
-/// Whether k3s or RKE2 reports the status of the node's member.
-pub(crate) fn has_voter_condition(node: &Node) -> bool {
-    node.condition(CONDITION).is_some()
-}
-
-/// Whether a label or a condition marks the node as a member.
-pub(crate) fn is_marked(node: &Node) -> bool {
-    node.is_etcd() || has_voter_condition(node)
 }

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::api::Finding;
 use crate::facts::Node;
 use crate::fleet::Place;
-use crate::gates::control_plane::etcd;
 use crate::gates::parallel::busy_nodes;
 use crate::gates::{GateInput, GateSpec};
 
@@ -21,7 +20,7 @@ pub(super) fn check_each(
 ) -> Option<Vec<Finding>> {
     let busy = busy_nodes(no_target);
     let mut places: BTreeMap<(Option<&str>, &str), BTreeSet<&str>> = BTreeMap::new();
-    for node in no_target.facts.nodes.good().filter(|node| is_ordinary_worker(no_target, node)) {
+    for node in no_target.facts.nodes.good().filter(|node| !node.is_ignored(no_target.settings)) {
         let (name, place) = (node.metadata.name.as_str(), Place::of(no_target.settings, node));
         if !special.contains(name) && !busy.contains(name) && !place.is_server {
             places.entry((place.pool_name(), place.zone)).or_default().insert(name);
@@ -49,12 +48,6 @@ fn model<'a>(gate: &GateSpec, inputs: &[GateInput<'a>], plain: &BTreeSet<&str>) 
     let (finding, second_sample) = ((gate.check)(one), (gate.check)(other));
     let node = (finding != second_sample).then_some(one.target);
     node.is_none_or(|node| retarget(&finding, node, other.target) == second_sample).then_some(Model { finding, node })
-}
-
-/// Whether the node is an ordinary worker.
-fn is_ordinary_worker(no_target: &GateInput<'_>, node: &Node) -> bool {
-    let ignored = no_target.settings.limits.ignore_nodes.contains(&node.metadata.name);
-    !node.is_control_plane() && !etcd::is_marked(node) && !ignored
 }
 
 /// The names of the nodes that match a predicate.

@@ -1,7 +1,7 @@
 //! Where the DNS pods can run while the target is down.
 
 use super::Dns;
-use crate::facts::{Item, Node, Pod, Taint};
+use crate::facts::{Constraints, Item, Node, Pod, Taints};
 use crate::gates::support::nodes;
 use crate::gates::{Draft, GateInput};
 
@@ -14,20 +14,9 @@ pub(crate) fn live_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> 
 /// The other uncordoned nodes that accept one of these pods. Without pods, every such node counts.
 pub(crate) fn hosts<'a>(input: &GateInput<'_>, dns: &Dns<'a>, pods: &[&Pod]) -> Vec<&'a Node> {
     let mut others = nodes::others(input, &dns.nodes.items);
-    others.retain(|node| !node.is_cordoned() && (pods.is_empty() || pods.iter().any(|pod| accepts(node, pod))));
+    let accepts = |node: &Node| pods.iter().any(|pod| Constraints::of(pod, input.facts).allow(node, Taints::All));
+    others.retain(|node| !node.is_cordoned() && (pods.is_empty() || accepts(node)));
     others
-}
-
-fn accepts(node: &Node, pod: &Pod) -> bool {
-    let Some(demand) = &pod.demand else { return true };
-    let is_tolerated = |taint: &Taint| {
-        taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)
-    };
-    let (pins, labels) = (&pod.placement.pinned_to, &node.metadata.labels);
-    let is_named = |pin: &String| *pin == node.metadata.name || labels.get("kubernetes.io/hostname") == Some(pin);
-    node.taints.iter().all(is_tolerated)
-        && demand.node_selector.iter().all(|(key, value)| labels.get(key) == Some(value))
-        && (pins.is_empty() || pins.iter().any(is_named))
 }
 
 /// Whether the target is the cluster's only node.

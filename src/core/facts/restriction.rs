@@ -1,0 +1,119 @@
+//! The halt and a node's hold. One that cannot be read never counts as absent.
+
+use jiff::Timestamp;
+
+use super::{Facts, Item, Malformed, Node};
+use crate::api::{Document, Halt, Hold, UnreadableDocument, is_expired, names};
+use crate::config::Settings;
+
+/// The state of the halt or of a hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Restriction<T> {
+    /// It is not set.
+    None,
+    /// It is still stored, but has ended.
+    Expired(T),
+    /// It applies.
+    Active(T),
+    /// It cannot be parsed, so it applies until a user removes it.
+    Unreadable {
+        /// The stored text.
+        text: String,
+        /// The problem.
+        error: UnreadableDocument,
+    },
+}
+
+impl<T: Document> Restriction<T> {
+    pub(crate) fn parse(text: Option<&String>, until: fn(&T) -> Option<Timestamp>, now: Timestamp) -> Self {
+        let Some(text) = text else { return Self::None };
+        match T::parse(text) {
+            Ok(document) if is_expired(until(&document), now) => Self::Expired(document),
+            Ok(document) => Self::Active(document),
+            Err(error) => Self::Unreadable { text: text.clone(), error },
+        }
+    }
+
+    /// Whether it is active or unreadable.
+    pub const fn is_set(&self) -> bool {
+        matches!(self, Self::Active(_) | Self::Unreadable { .. })
+    }
+}
+
+/// Why it is unknown whether maint is halted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum UnknownHalt<'a> {
+    /// The ConfigMaps were not read.
+    #[error("cannot read whether maint is halted")]
+    NotListed,
+    /// One of maint's ConfigMaps is malformed.
+    #[error("cannot determine whether maint is halted: a ConfigMap is malformed")]
+    Malformed(&'a Malformed),
+}
+
+impl Facts {
+    /// The state of the halt.
+    /// Fails if a halt may be set although none was found.
+    pub fn halt(&self, settings: &Settings, now: Timestamp) -> Result<Restriction<Halt>, UnknownHalt<'_>> {
+        let items = self.config_maps.known().ok_or(UnknownHalt::NotListed)?;
+        let text =
+            self.config_map(settings, names::CONTROL_CONFIG_MAP).and_then(|map| map.data.get(names::CONTROL_HALT_KEY));
+        let halt = Restriction::parse(text, |halt: &Halt| halt.until, now);
+        let malformed = items.iter().find_map(|item| match item {
+            Item::Malformed(malformed) if malformed.object.may_be_in(&settings.namespace) => Some(malformed),
+            _ => None,
+        });
+        match malformed {
+            Some(malformed) if !halt.is_set() => Err(UnknownHalt::Malformed(malformed)),
+            _ => Ok(halt),
+        }
+    }
+}
+
+impl Node {
+    /// The state of the node's hold.
+    pub fn hold(&self, now: Timestamp) -> Restriction<Hold> {
+        Restriction::parse(self.metadata.annotations.get(names::ANNOTATION_HOLD), |hold: &Hold| hold.until, now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::facts::{Observation, Source};
+
+    #[test]
+    fn a_halt_that_cannot_be_read_is_never_absent() {
+        let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
+        let map = |namespace: &str, data: Value| json!({"metadata": {"name": "maint-control", "namespace": namespace}, "data": data});
+        let halt =
+            |until: Value| json!({"halt": json!({"by": "a", "reason": "r", "since": now, "until": until}).to_string()});
+        let malformed_state = json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": 7});
+        let rows = [
+            (vec![], "none"),
+            (vec![map("maint", halt(Value::Null))], "active"),
+            (vec![map("maint", halt(json!(now)))], "expired"),
+            (vec![map("maint", json!({"halt": "yes"}))], "unreadable"),
+            (vec![map("maint", json!({"halt": true}))], "unknown"),
+            (vec![json!({"data": halt(Value::Null)})], "unknown"),
+            (vec![malformed_state.clone()], "unknown"),
+            (vec![malformed_state, map("maint", halt(Value::Null))], "active"),
+            (vec![map("other", halt(Value::Null)), map("third", json!(7))], "none"),
+            (vec![map("other", json!({})), map("maint", halt(Value::Null))], "active"),
+        ];
+        for (maps, expected) in rows {
+            let config_maps = Observation::Known { value: maps.iter().map(Source::item).collect(), at: now };
+            let found = match (Facts { config_maps, ..Facts::default() }).halt(&Settings::default(), now) {
+                Ok(Restriction::None) => "none",
+                Ok(Restriction::Expired(_)) => "expired",
+                Ok(Restriction::Active(_)) => "active",
+                Ok(Restriction::Unreadable { .. }) => "unreadable",
+                Err(_) => "unknown",
+            };
+            assert_eq!(found, expected, "{maps:?}");
+        }
+        assert_eq!(Facts::default().halt(&Settings::default(), now), Err(UnknownHalt::NotListed));
+    }
+}
