@@ -21,9 +21,10 @@
 #[cfg(test)]
 pub(super) mod tests;
 
+use super::support::baseline::was_failing;
 use super::support::listing::not_queried;
 use super::support::parallel::OtherRuns;
-use super::support::reading::{may_be_a_dump, was_failing};
+use super::support::reading::may_be_a_dump;
 use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::Alert;

@@ -29,8 +29,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
+use super::support::baseline::is_in_baseline;
 use super::support::drain;
-use super::support::storage::{NodeIndex, claims_of, is_in_baseline};
+use super::support::storage::{NodeIndex, claims_of};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::drain::Disposition;

@@ -8,6 +8,7 @@
 //!
 //! Runbooks: `runbooks/reasons/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's `runbook` text
 
+use super::support::baseline::{evidence_of, is_same_field};
 use super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status};
 use crate::config::custom::CustomGate;
@@ -90,10 +91,8 @@ fn add_problem(
     evidence: Evidence,
 ) {
     // maint cannot know whether a different value is better or worse, so the value must be identical.
-    let baseline = input.run.iter().flat_map(|run| &run.baseline).filter(|finding| finding.gate == gate.gate());
-    let same =
-        |old: &Evidence| (&old.object, &old.field, &old.value) == (&evidence.object, &evidence.field, &evidence.value);
-    if matches!(input.moment, Moment::Verify | Moment::Settle) && baseline.flat_map(|one| &one.evidence).any(same) {
+    let is_identical = |then: &Evidence| is_same_field(then, &evidence) && then.value == evidence.value;
+    if matches!(input.moment, Moment::Verify | Moment::Settle) && evidence_of(input, gate.gate()).any(is_identical) {
         draft.warn(reason, format!("{message}; already failing before the run"), evidence);
     } else if reason == Reason::CustomGateFalse {
         draft.block(reason, message, evidence);

@@ -16,9 +16,10 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::control_plane::serves;
+use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;
-use super::support::reading::{may_be_a_dump, required, required_value, was_failing};
+use super::support::reading::{may_be_a_dump, required, required_value};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Facts, Node, Observation};

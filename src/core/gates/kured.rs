@@ -15,7 +15,8 @@ mod own_drain;
 
 use std::collections::BTreeSet;
 
-use super::support::reading::{document, installed, node_exists, required, was_failing};
+use super::support::baseline::was_failing;
+use super::support::reading::{document, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_ASKED;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};

@@ -44,9 +44,10 @@ mod volume;
 
 use jiff::Timestamp;
 
+use super::support::baseline::is_in_baseline;
 use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
-use super::support::storage::{List, NodeIndex, is_in_baseline, required};
+use super::support::storage::{NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::longhorn::Volume;

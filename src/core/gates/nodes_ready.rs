@@ -14,9 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
+use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;
-use super::support::reading::{required, was_failing};
+use super::support::reading::required;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node, TriState};

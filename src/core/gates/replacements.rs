@@ -26,8 +26,8 @@ pub(super) mod node_services;
 #[cfg(test)]
 pub(super) mod tests;
 
+use super::support::baseline::was_failing;
 use super::support::drain;
-use super::support::reading::was_failing;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::PodEntry;

@@ -23,8 +23,9 @@ pub(super) mod tests;
 
 use std::collections::BTreeSet;
 
+use super::support::baseline::was_failing;
 use super::support::listing::{Listing, read_built_in};
-use super::support::reading::{mirror_pods, was_failing};
+use super::support::reading::mirror_pods;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_OWNER;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};

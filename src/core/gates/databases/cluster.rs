@@ -4,6 +4,7 @@ use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
 use crate::drain::is_pinned;
 use crate::facts::cnpg::Cluster;
 use crate::facts::{Pod, TriState};
+use crate::gates::support::baseline::{evidence_of, is_no_lower};
 use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
 
@@ -121,9 +122,7 @@ impl<'a> ClusterCheck<'a> {
 
     /// Whether the run started although this cluster goes down with the target.
     fn outage_was_accepted(&self) -> bool {
-        let baseline = self.input.run.iter().flat_map(|run| &run.baseline);
-        let mut evidence = baseline.filter(|finding| finding.gate == GateId::Databases).flat_map(|one| &one.evidence);
-        evidence.any(|one| one.object == self.object && one.wanted == CANDIDATE)
+        evidence_of(self.input, GateId::Databases).any(|then| then.object == self.object && then.wanted == CANDIDATE)
     }
 
     /// Whether an instance may be on the target.
@@ -186,19 +185,8 @@ impl<'a> ClusterCheck<'a> {
     /// Whether the problem was the same or worse at the start. This also applies at handover, for a cluster that only
     /// warned because it has no instance on the target.
     fn is_no_worse(&self, evidence: &Evidence) -> bool {
-        let Some(run) = self.input.run else { return false };
-        if self.input.moment == Moment::Start {
-            return false;
-        }
-        let mut then = run.baseline.iter().filter(|finding| finding.gate == GateId::Databases);
-        then.any(|finding| {
-            let mut same =
-                finding.evidence.iter().filter(|old| old.object == evidence.object && old.field == evidence.field);
-            same.any(|old| match (old.value.parse::<i64>(), evidence.value.parse::<i64>()) {
-                (Ok(then), Ok(now)) => now >= then,
-                _ => old.value == evidence.value,
-            })
-        })
+        self.input.moment != Moment::Start
+            && evidence_of(self.input, GateId::Databases).any(|then| is_no_lower(then, evidence))
     }
 
     /// The operator also switches over the designated primary of a replica cluster (cloudnative-pg#8108).

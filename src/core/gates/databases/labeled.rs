@@ -9,6 +9,7 @@ use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy};
 use crate::config::Database;
 use crate::facts::Pod;
 use crate::fleet::database_group;
+use crate::gates::support::baseline;
 
 const READY: &str = "Ready instances";
 const ELSEWHERE: &str = "Ready instances on other nodes";
@@ -71,13 +72,9 @@ fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Datab
 
 /// The count in the baseline, if it was already too low at the start.
 fn count_at_start(input: &GateInput<'_>, object: &str, field: &str) -> Option<usize> {
-    let findings = input.run?.baseline.iter().filter(|finding| finding.gate == GateId::Databases);
-    findings
-        .flat_map(|finding| &finding.evidence)
-        .find(|one| one.object == object && one.field == field)?
-        .value
-        .parse()
-        .ok()
+    baseline::count(
+        baseline::evidence_of(input, GateId::Databases).find(|then| then.object == object && then.field == field)?,
+    )
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status};
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
+use crate::gates::support::baseline::was_failing;
 use crate::gates::support::nodes;
 use crate::gates::support::parallel::tolerated_failures;
-use crate::gates::support::reading::was_failing;
 use crate::gates::{Draft, GateInput};
 use crate::network::Plugin;
 

@@ -9,6 +9,7 @@ pub(crate) mod snapshot;
 
 use std::collections::BTreeSet;
 
+use super::baseline::is_no_lower;
 use super::listing::{Listing, read_built_in};
 use super::nodes;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
@@ -386,7 +387,7 @@ pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) ->
         then.gate == finding.gate
             && then.reason == finding.reason
             && then.status >= finding.status
-            && finding.evidence.iter().all(|now| then.evidence.iter().any(|then| is_no_worse(then, now)))
+            && finding.evidence.iter().all(|now| then.evidence.iter().any(|then| is_no_lower(then, now)))
     });
     if !covered {
         return finding;
@@ -394,14 +395,6 @@ pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) ->
     let message = format!("no worse than at the start: {}", finding.message);
     // Its evidence can name other pods than the baseline does, but none of its problems is new.
     Finding { status: Status::Warn, message, parts: Vec::new(), ..finding }
-}
-
-fn is_no_worse(then: &Evidence, now: &Evidence) -> bool {
-    let risen = || match (then.value.parse::<u64>(), now.value.parse::<u64>()) {
-        (Ok(then), Ok(now)) => now >= then,
-        _ => false,
-    };
-    then.object == now.object && then.field == now.field && (then.value == now.value || risen())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::listing::{Listing, not_queried, read_built_in};
-use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId, UnreadableDocument};
+use crate::api::{Document, Evidence, Moment, Reason, SourceId, UnreadableDocument};
 use crate::facts::{FailureKind, Listed, Maintenance, MirrorPod, Node, Observation, Pod, Restriction};
 use crate::gates::{Draft, GateInput, Read};
 
@@ -125,22 +125,4 @@ pub(crate) fn departure(node: &Node) -> Option<(&'static str, &'static str, Stri
     }
     let taint = node.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
     Some(("shutting down", "spec.taints", taint.key.clone()))
-}
-
-/// Whether this field of this object was failing in the same way when the run started, even if it was overridden.
-/// Verify and settle only require that nothing got worse.
-pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
-    let same = |old: &Evidence| is_same_failure(old, evidence);
-    let Some(run) = input.run else { return false };
-    run.baseline.iter().filter(|finding| finding.gate == gate).flat_map(|finding| &finding.evidence).any(same)
-}
-
-/// Values are compared by their first word, so a change from unknown to broken counts as new, but a different age or
-/// error text does not.
-pub(super) fn is_same_failure(old: &Evidence, now: &Evidence) -> bool {
-    old.object == now.object && old.field == now.field && first_word(&old.value) == first_word(&now.value)
-}
-
-fn first_word(value: &str) -> Option<&str> {
-    value.split([' ', ':']).find(|word| word.starts_with(|first: char| first.is_alphabetic()))
 }

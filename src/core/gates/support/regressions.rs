@@ -3,8 +3,8 @@
 
 use jiff::Timestamp;
 
-use super::reading::is_same_failure;
-use crate::api::{Evidence, Finding, FindingPart, GateId, Moment, SelfResolving};
+use super::baseline::{is_same_field, is_worse};
+use crate::api::{Finding, FindingPart, GateId, Moment, SelfResolving};
 use crate::config::Settings;
 use crate::gates::{COMMON_REASONS, spec_of};
 
@@ -46,8 +46,8 @@ fn is_new(before: Option<&Finding>, after: &Finding, part: &FindingPart, is_rece
     let Some(before) = before else { return true };
     let Some(now) = &part.evidence else { return before.reason != part.reason };
     let total = |finding: &Finding| finding.evidence.len() + finding.evidence_left_out;
-    match before.evidence.iter().find(|old| (&old.object, &old.field) == (&now.object, &now.field)) {
-        Some(old) => shortfall(old).zip(shortfall(now)).map_or(!is_same_failure(old, now), |(old, now)| now > old),
+    match before.evidence.iter().find(|old| is_same_field(old, now)) {
+        Some(old) => is_worse(old, now),
         // The baseline may have omitted the problem. Without an age, it must have had as many of that kind.
         None if before.evidence_left_out > 0 => {
             is_recent.unwrap_or(before.reason != part.reason || total(after) > total(before))
@@ -56,15 +56,10 @@ fn is_new(before: Option<&Finding>, after: &Finding, part: &FindingPart, is_rece
     }
 }
 
-/// How far a count is from the expected one.
-fn shortfall(evidence: &Evidence) -> Option<u64> {
-    let wanted: i64 = evidence.wanted.trim_start_matches(">= ").parse().ok()?;
-    Some(wanted.abs_diff(evidence.value.parse().ok()?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::Evidence;
     use crate::api::{Reason, Status};
     use crate::gates::Draft;
     use crate::gates::testing::{Case, now};

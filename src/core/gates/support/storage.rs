@@ -1,8 +1,8 @@
-//! Helpers that the storage gates share: required sources, a node index and the baseline comparison.
+//! Helpers that the storage gates share: required sources and a node index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::longhorn::Volume;
 use crate::facts::{DaemonSet, Facts, Item, Listed, Node, Pod};
 use crate::gates::{Draft, GateInput, Read};
@@ -107,16 +107,6 @@ pub(crate) fn claims_of(pod: &Pod) -> impl Iterator<Item = String> {
     let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
     let names = move |claim: &String| [format!("{namespace}/{claim}"), format!("{namespace}/{name}-{claim}")];
     pod.placement.claims.iter().flat_map(names)
-}
-
-/// Whether this is the settle moment and the run's baseline has identical evidence. Such a problem existed at the start
-/// and was overridden by the user or a policy. Settle only requires that nothing got worse.
-pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
-    input.moment == Moment::Settle
-        && input.run.is_some_and(|run| {
-            let mut findings = run.baseline.iter().filter(|finding| finding.gate == gate);
-            findings.any(|finding| finding.evidence.contains(evidence))
-        })
 }
 
 /// Whether a DaemonSet deploys one of Longhorn's engine images to the nodes.

@@ -1,0 +1,61 @@
+//! Compares evidence with the run's baseline. A problem that existed at the start, because a user or a policy overrode
+//! it, only has to be no worse afterwards.
+//!
+//! Baselines store evidence as text, and only this module parses it.
+
+use std::str::FromStr;
+
+use crate::api::{Evidence, GateId, Moment};
+use crate::gates::GateInput;
+
+/// The evidence of a gate at the start of the run. Empty outside a run.
+pub(crate) fn evidence_of<'a>(input: &GateInput<'a>, gate: GateId) -> impl Iterator<Item = &'a Evidence> + use<'a> {
+    let findings = input.run.into_iter().flat_map(|run| &run.baseline);
+    findings.filter(move |finding| finding.gate == gate).flat_map(|finding| &finding.evidence)
+}
+
+/// Whether this field of this object was failing in the same way when the run started.
+pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
+    evidence_of(input, gate).any(|then| is_same_failure(then, evidence))
+}
+
+/// Whether this is the settle moment and the baseline has identical evidence.
+pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
+    input.moment == Moment::Settle && evidence_of(input, gate).any(|then| then == evidence)
+}
+
+/// Whether both are about the same field of the same object.
+pub(crate) fn is_same_field(then: &Evidence, now: &Evidence) -> bool {
+    then.object == now.object && then.field == now.field
+}
+
+/// Whether the field has the same value, or a count that has not dropped.
+pub(crate) fn is_no_lower(then: &Evidence, now: &Evidence) -> bool {
+    let has_risen = || count::<i64>(then).zip(count(now)).is_some_and(|(then, now)| now >= then);
+    is_same_field(then, now) && (then.value == now.value || has_risen())
+}
+
+/// Whether a count is further from the expected one, or any other value shows another failure.
+pub(super) fn is_worse(then: &Evidence, now: &Evidence) -> bool {
+    shortfall(then).zip(shortfall(now)).map_or(!is_same_failure(then, now), |(then, now)| now > then)
+}
+
+/// The value, if it is a count.
+pub(crate) fn count<T: FromStr>(evidence: &Evidence) -> Option<T> {
+    evidence.value.parse().ok()
+}
+
+fn shortfall(evidence: &Evidence) -> Option<u64> {
+    let wanted: i64 = evidence.wanted.trim_start_matches(">= ").parse().ok()?;
+    Some(wanted.abs_diff(count(evidence)?))
+}
+
+/// Values are compared by their first word, so a change from unknown to broken counts as new, but a different age or
+/// error text does not.
+fn is_same_failure(then: &Evidence, now: &Evidence) -> bool {
+    is_same_field(then, now) && first_word(&then.value) == first_word(&now.value)
+}
+
+fn first_word(value: &str) -> Option<&str> {
+    value.split([' ', ':']).find(|word| word.starts_with(|first: char| first.is_alphabetic()))
+}
