@@ -96,7 +96,7 @@ pub fn maintenances(
     }
     let build = |Due { node, need }: &Due<'_>| {
         let records = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
-        let new = |action, by: &str, why: &str| request::new_maintenance(node, records, action, (by, why), now);
+        let new = |action, by: &str, why: &str| request::new_maintenance(node, records, action, by, why, now);
         match need {
             Need::Trigger(trigger) => {
                 let mut record = new(action?, &trigger.name, &trigger.reason)?;

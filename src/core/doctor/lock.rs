@@ -44,7 +44,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             [_] => String::new(),
             _ => format!(" --daemon-set {}/{}", place.namespace, place.name),
         };
-        check_lock(input, (place, &lock_flag), &names, &records, &mut results);
+        check_lock(input, place, &lock_flag, &names, &records, &mut results);
     }
     results
 }
@@ -97,7 +97,8 @@ fn check_shared_lock(daemon_sets: &[&DaemonSet], places: &[LockLocation], result
 
 fn check_lock(
     input: &Input<'_>,
-    (place, lock_flag): (&LockLocation, &str),
+    place: &LockLocation,
+    lock_flag: &str,
     nodes: &BTreeSet<&str>,
     records: &[&Maintenance],
     results: &mut Vec<CheckResult>,

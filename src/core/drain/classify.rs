@@ -1,6 +1,6 @@
 //! Decides what happens to each pod when its node is drained.
 
-use super::returns::ReturnCause;
+use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
 use crate::api::Reason;

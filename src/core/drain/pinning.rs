@@ -1,4 +1,6 @@
-//! Determines whether the replacement of a pod can run on another node.
+//! Determines whether the replacement of a pod can run on another node, or returns to the cordoned one.
+
+use jiff::Timestamp;
 
 use crate::facts::{Constraints, Facts, Item, Pod, Taints};
 
@@ -35,4 +37,56 @@ fn uses_strict_local_volume(pod: &Pod, facts: &Facts) -> bool {
         let claim = Some(format!("{}/{claim}", pod.metadata.namespace));
         facts.longhorn_volumes.good().any(|volume| volume.is_strict_local() && volume.claim == claim)
     })
+}
+
+/// Why the replacement of a pod can start on the cordoned node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReturnCause {
+    /// Its template sets `nodeName`, which bypasses the scheduler.
+    NodeName,
+    /// It tolerates the cordon, and no other node admits it.
+    PinnedToleration,
+    /// It tolerates the cordon, and the scheduler may prefer the emptied node.
+    Toleration,
+}
+
+impl ReturnCause {
+    pub(super) fn of(pod: &Pod, is_bound: bool, is_pinned: bool) -> Option<Self> {
+        // Longhorn creates no instance manager on a cordoned node.
+        let is_recreated = pod.controller.is_some() && !pod.is_controlled_by("InstanceManager");
+        if is_bound {
+            Some(Self::NodeName)
+        } else if !is_recreated || !pod.placement.tolerates_cordon() {
+            None
+        } else if is_pinned {
+            Some(Self::PinnedToleration)
+        } else {
+            Some(Self::Toleration)
+        }
+    }
+
+    /// How to keep the replacement off the cordoned node.
+    pub const fn remedy(self) -> &'static str {
+        match self {
+            Self::NodeName => "replace nodeName in its template with a nodeSelector for kubernetes.io/hostname",
+            Self::PinnedToleration | Self::Toleration => {
+                "change its tolerations so that none matches node.kubernetes.io/unschedulable"
+            }
+        }
+    }
+}
+
+impl std::fmt::Display for ReturnCause {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::NodeName => "returns to this node after its eviction, because its template sets nodeName",
+            Self::PinnedToleration => "returns to this node after its eviction, because it tolerates the cordon",
+            Self::Toleration => "tolerates the cordon and can be scheduled on this node again",
+        })
+    }
+}
+
+/// Whether the pod arrived on the node after the cutoff. A pod without a controller would be lost, so it never counts.
+pub(super) fn has_returned(pod: &Pod, cutoff: Option<Timestamp>) -> bool {
+    pod.controller.is_some() && pod.arrived().zip(cutoff).is_some_and(|(arrived, cutoff)| arrived > cutoff)
 }

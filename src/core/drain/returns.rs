@@ -12,55 +12,8 @@ use super::operator::Operator;
 use super::view::{DrainView, PodEntry};
 use super::waves::WaveKind;
 use crate::api::after;
-use crate::facts::{Facts, Node, PersistentVolume, Pod};
+use crate::facts::{Facts, Node, PersistentVolume};
 use crate::text::count;
-
-/// Why the replacement of a pod can start on the cordoned node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReturnCause {
-    /// Its template sets `nodeName`, which bypasses the scheduler.
-    NodeName,
-    /// It tolerates the cordon, and no other node admits it.
-    PinnedToleration,
-    /// It tolerates the cordon, and the scheduler may prefer the emptied node.
-    Toleration,
-}
-
-impl ReturnCause {
-    pub(super) fn of(pod: &Pod, is_bound: bool, is_pinned: bool) -> Option<Self> {
-        // Longhorn creates no instance manager on a cordoned node.
-        let is_recreated = pod.controller.is_some() && !pod.is_controlled_by("InstanceManager");
-        if is_bound {
-            Some(Self::NodeName)
-        } else if !is_recreated || !pod.placement.tolerates_cordon() {
-            None
-        } else if is_pinned {
-            Some(Self::PinnedToleration)
-        } else {
-            Some(Self::Toleration)
-        }
-    }
-
-    /// How to keep the replacement off the cordoned node.
-    pub const fn remedy(self) -> &'static str {
-        match self {
-            Self::NodeName => "replace nodeName in its template with a nodeSelector for kubernetes.io/hostname",
-            Self::PinnedToleration | Self::Toleration => {
-                "change its tolerations so that none matches node.kubernetes.io/unschedulable"
-            }
-        }
-    }
-}
-
-impl std::fmt::Display for ReturnCause {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::NodeName => "returns to this node after its eviction, because its template sets nodeName",
-            Self::PinnedToleration => "returns to this node after its eviction, because it tolerates the cordon",
-            Self::Toleration => "tolerates the cordon and can be scheduled on this node again",
-        })
-    }
-}
 
 /// The last second before the node's cordon, according to its taint.
 pub fn cordon_cutoff(facts: &Facts, node: &str) -> Option<Timestamp> {
@@ -73,11 +26,6 @@ pub fn cordon_cutoff(facts: &Facts, node: &str) -> Option<Timestamp> {
 pub fn cutoff(view: &DrainView<'_>) -> Option<Timestamp> {
     let newest = view.entries.iter().filter_map(|entry| entry.pod.arrived()).max();
     newest.max(cordon_cutoff(view.facts, view.node))
-}
-
-/// Whether the pod arrived on the node after the cutoff. A pod without a controller would be lost, so it never counts.
-pub(super) fn has_returned(pod: &Pod, cutoff: Option<Timestamp>) -> bool {
-    pod.controller.is_some() && pod.arrived().zip(cutoff).is_some_and(|(arrived, cutoff)| arrived > cutoff)
 }
 
 /// Why a budget does not let the node go down with a pod that is left running.

@@ -6,10 +6,9 @@ use jiff::Timestamp;
 
 use super::classify::{DaemonSets, Disposition, StayReason, classify};
 use super::eviction::EvictionQueue;
-use super::guard;
+use super::guarded;
 use super::operator::Operator;
-use super::pinning::{can_share_volumes, is_only_node, is_pinned};
-use super::returns::{self, ReturnCause};
+use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned};
 use super::rules::Treatment;
 use super::waves::Wave;
 use crate::api::Action;
@@ -260,14 +259,14 @@ fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
 fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &DrainInput<'_>) -> Option<StayReason> {
     if treatment.then != Then::Evict {
         None
-    } else if returns::has_returned(pod, input.cutoff) {
+    } else if has_returned(pod, input.cutoff) {
         Some(StayReason::Returned)
     } else if pod.is_terminating() {
         None
     } else if pod.is_own(&input.settings.namespace) && is_pinned(pod, input.node, facts) {
         Some(StayReason::Own)
     } else {
-        (guard::serves_dns(pod, input.settings) && is_only_node(facts)).then_some(StayReason::Dns)
+        (guarded::serves_dns(pod, input.settings) && is_only_node(facts)).then_some(StayReason::Dns)
     }
 }
 
@@ -306,8 +305,8 @@ impl<'a> DrainView<'a> {
             let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
             let returns =
                 ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
-            let guarded = guard::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
-            let dns = guard::is_dns(pod, &treatment, input.settings);
+            let guarded = guarded::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
+            let dns = guarded::is_dns(pod, &treatment, input.settings);
             entries.push(PodEntry {
                 pod,
                 disposition,

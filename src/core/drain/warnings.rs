@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::classify::{Disposition, StayReason};
 use super::guard::is_replaceable;
 use super::operator::{database_cluster, is_primary};
-use super::returns::ReturnCause;
+use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
 use crate::config::Then;

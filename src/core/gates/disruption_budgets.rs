@@ -30,8 +30,8 @@ pub(super) mod tests;
 use std::collections::BTreeSet;
 
 use super::support::drain;
-use super::support::follow_up::may_have_failing_replica;
 use super::support::listing::{read_built_in, report_missing_field};
+use super::support::other_pods::may_have_failing_replica;
 use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};

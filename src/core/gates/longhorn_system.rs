@@ -192,7 +192,7 @@ fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let seen = problem.evidence.first();
     let known =
-        back && seen.is_some_and(|first| super::support::reading::was_failing(input, GateId::LonghornSystem, first));
+        back && seen.is_some_and(|first| super::support::baseline::was_failing(input, GateId::LonghornSystem, first));
     let (status, message) = match problem.status {
         Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
         status => (status, problem.message),

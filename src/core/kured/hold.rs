@@ -116,16 +116,6 @@ pub fn take(
     Ok(Some(value.to_string()))
 }
 
-/// Whether the run's entries prevent every kured from taking the lock.
-pub fn is_taken(location: &LockLocation, node: &str, maintenance: &str) -> bool {
-    let Ok(Some(lock)) = read(location) else { return false };
-    let owned = lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count();
-    match lock.format {
-        Format::Single => owned > 0 && location.concurrency <= 1,
-        Format::Multi => owned >= location.concurrency,
-    }
-}
-
 /// Removes the run's entries. Returns whether the lock changed, and its new value. `None` deletes the annotation, as
 /// kured does in the single format.
 ///
@@ -192,7 +182,6 @@ mod tests {
             assert_eq!(lock.entries.len(), concurrency);
             assert_eq!(lock.format == Format::Multi, concurrency > 1);
             assert!(lock.entries.iter().all(|entry| owner_of(entry) == Some("u-1") && !entry.is_expired(now())));
-            assert!(is_taken(&held, "worker2", "u-1") && !is_taken(&held, "worker2", "u-2"));
             assert_eq!(take(&held, "worker2", "u-1", now()), Ok(None));
             assert_eq!(release(&held, "worker2", "u-1"), Ok((true, released.map(str::to_owned))));
             assert_eq!(release(&held, "worker2", "u-2").map(|(changed, _)| changed), Ok(false));
@@ -222,7 +211,6 @@ mod tests {
         ];
         for (row, location, expected) in rows {
             assert_eq!(take(&location, "worker2", "u-1", now()).expect_err(row).to_string(), expected, "{row}");
-            assert!(!is_taken(&location, "worker2", "u-1"), "{row}");
         }
         // A node keeps its slot. maint adds an entry for each slot, so none is free after the node leaves.
         let taken = take(&lock_location(Some(&multi), 2), "worker2", "u-1", now()).expect("a slot").expect("a change");
@@ -237,7 +225,6 @@ mod tests {
             {"nodeID":"maint:worker2:0","metadata":{"unschedulable":true},"created":"2026-11-30T00:00:00Z","TTL":0},
             {"nodeID":"maint:worker2:1","metadata":{"unschedulable":true},"created":"2026-11-30T00:00:00Z","TTL":0}]}"#;
         let held = lock_location(Some(stripped), 2);
-        assert!(is_taken(&held, "worker2", "u-1") && !is_taken(&held, "worker3", "u-1"));
         assert_eq!(take(&held, "worker2", "u-1", now()), Ok(None));
         assert_eq!(release(&held, "worker2", "u-1"), Ok((true, Some(r#"{"locks":[],"maxOwners":2}"#.to_owned()))));
         assert_eq!(release(&held, "worker3", "u-1").map(|(changed, _)| changed), Ok(false));

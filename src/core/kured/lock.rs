@@ -158,11 +158,6 @@ impl Lock {
             }
         }
     }
-
-    /// Whether an unexpired entry names this node.
-    pub fn is_held_by(&self, node: &str, now: Timestamp) -> bool {
-        self.entries.iter().any(|entry| entry.node_id == node && !entry.is_expired(now))
-    }
 }
 
 fn parse_list_entry(index: usize, value: Value) -> Result<Entry, LockError> {
@@ -321,8 +316,6 @@ mod tests {
             lock.entries[0].ttl_ns = ttl_ns;
             lock.entries[0].created = created;
             assert_eq!(lock.entries[0].is_expired(now), expired, "{row}");
-            assert_eq!(lock.is_held_by("a", now), !expired, "{row}");
-            assert!(!lock.is_held_by("b", now), "{row}");
         }
     }
 

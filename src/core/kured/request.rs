@@ -82,7 +82,7 @@ pub fn maintenance_for_kured(node: &Node, records: &[Maintenance], now: Timestam
     if let Some(since) = since {
         let _ = write!(reason, " since {since}");
     }
-    new_maintenance(node, records, Action::Kured, (REQUESTED_BY, &reason), now)
+    new_maintenance(node, records, Action::Kured, REQUESTED_BY, &reason, now)
 }
 
 /// Builds the Maintenance for an unattended reboot request, given the requester and the reason. The name is
@@ -91,7 +91,8 @@ pub fn new_maintenance(
     node: &Node,
     records: &[Maintenance],
     action: Action,
-    (by, why): (&str, &str),
+    by: &str,
+    why: &str,
     now: Timestamp,
 ) -> Option<Maintenance> {
     if query::active(records).next().is_some() || records.iter().any(still_has_sentinel) {
@@ -130,7 +131,8 @@ pub fn held_back_query<'a>(
     node: &Node,
     records: &'a [Maintenance],
     decision: &QueryDecision,
-    (source, reboot_required): (QueryOrigin, bool),
+    source: QueryOrigin,
+    reboot_required: bool,
     now: Timestamp,
 ) -> Option<(&'a Maintenance, LastQuery)> {
     if query::tracking_queries(records).next().is_some() || records.iter().any(still_has_sentinel) {

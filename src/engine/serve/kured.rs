@@ -232,7 +232,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         if !request::is_confirmed(&pods, source, required) {
             return Ok(());
         }
-        if let Some((record, query)) = request::held_back_query(target, &records, answer, (source, required), now) {
+        if let Some((record, query)) = request::held_back_query(target, &records, answer, source, required, now) {
             return self.port.record_query(record, &query).await.map_err(|error| error.to_string());
         }
         let Some(mut record) = request::maintenance_for_kured(target, &records, now) else { return Ok(()) };

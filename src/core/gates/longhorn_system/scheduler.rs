@@ -187,7 +187,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             return Err(on_node(node, "spec.evictionRequested", "true", "false"));
         }
         let of_image = self.system.backing_image(volume).map(|image| image.node_selector.as_slice());
-        if let Some(wanted) = self.tag_mismatch(volume, &node.tags, (&volume.node_selector, of_image), "node")? {
+        if let Some(wanted) = self.tag_mismatch(volume, &node.tags, &volume.node_selector, of_image, "node")? {
             return Err(on_node(node, "spec.tags", format!("[{}]", node.tags.join(", ")), &wanted));
         }
         self.check_engine_image(volume, &node.metadata.name)?;
@@ -250,7 +250,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             return Err(on_node(node, field("diskType"), &disk.kind, kind));
         }
         let of_image = self.system.backing_image(volume).map(|image| image.disk_selector.as_slice());
-        if let Some(wanted) = self.tag_mismatch(volume, &disk.tags, (&volume.disk_selector, of_image), "disk")? {
+        if let Some(wanted) = self.tag_mismatch(volume, &disk.tags, &volume.disk_selector, of_image, "disk")? {
             return Err(on_node(node, field("tags"), format!("[{}]", disk.tags.join(", ")), &wanted));
         }
         check_condition(node, disk, "Ready")
@@ -262,7 +262,8 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         &self,
         volume: &Volume,
         tags: &[String],
-        (own, of_image): (&[String], Option<&[String]>),
+        own: &[String],
+        of_image: Option<&[String]>,
         kind: &str,
     ) -> Result<Option<String>, Obstacle> {
         for (selector, owner) in [(own, "volume")].into_iter().chain(of_image.map(|one| (one, "backing image"))) {

@@ -15,7 +15,7 @@ use crate::api::Status::{Block, NotApplicable, Pass, Unknown, Warn};
 use crate::api::{Moment, Strategy};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::RunContext;
-use crate::gates::support::follow_up::selections;
+use crate::gates::follow_up::selections;
 use crate::gates::testing::table::{Row, Table, failed};
 use crate::gates::testing::{Case, NODES, World, controller_manager_lease, dns_endpoint, longhorn_volume};
 use crate::testing::{budget, daemon, daemon_set, pod};

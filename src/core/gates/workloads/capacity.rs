@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::super::support::follow_up::{is_small_cluster, needs_capacity};
+use super::super::support::other_pods::{is_small_cluster, needs_capacity};
 use super::super::{Draft, GateInput};
 use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};

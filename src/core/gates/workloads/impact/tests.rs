@@ -8,7 +8,7 @@ use crate::api::SourceId::{
 };
 use crate::api::{Finding, Moment, Reason, SourceId, Status};
 use crate::config::Settings;
-use crate::gates::support::follow_up::selections;
+use crate::gates::follow_up::selections;
 use crate::gates::testing::{World, dns_endpoint};
 use crate::testing::pod;
 

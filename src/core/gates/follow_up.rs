@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use super::storage::other_engine_images;
+use super::support::other_pods::{is_small_cluster, may_have_failing_replica, needs_capacity};
+use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, Resources};
+use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, PodSelector};
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 use crate::network::is_cilium;
@@ -104,32 +105,8 @@ fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)
     found
 }
 
-/// Returns a test of whether another pod of a pod's ReplicaSet may have been failing for minutes. A large cluster relies
-/// on the status of a ReplicaSet whose pods are all Ready, and does not list them. The drain always counts the pods.
-pub(crate) fn may_have_failing_replica<'a>(facts: &'a Facts, settings: &Settings) -> impl Fn(&Pod) -> bool + use<'a> {
-    let is_large = !is_small_cluster(facts, settings);
-    let ready = facts.replica_sets.good().filter(|set| is_large && set.is_ready() && !set.metadata.uid.is_empty());
-    let ready: BTreeSet<&str> = ready.map(|set| set.metadata.uid.as_str()).collect();
-    move |pod: &Pod| pod.controller.as_ref().is_none_or(|owner| !ready.contains(owner.uid.as_str()))
-}
-
 fn pods_of(set: &DaemonSet) -> (String, String) {
     let selector = PodSelector { namespace: set.metadata.namespace.clone(), labels: set.selector.clone() };
     let labels = selector.text();
     (selector.namespace, labels)
-}
-
-/// Whether the cluster is small enough to list all of its pods.
-pub(crate) fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
-    facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
-}
-
-/// Whether a pod would be recreated on another node and may request resources there.
-pub(crate) fn needs_capacity(pod: &Pod) -> bool {
-    let moves = pod.controller.is_some()
-        && !pod.is_controlled_by("DaemonSet")
-        && !pod.is_controlled_by("InstanceManager")
-        && !pod.mirror;
-    let runs = !pod.is_finished() && !pod.is_terminating();
-    moves && runs && pod.requests != Some(Resources::default())
 }
