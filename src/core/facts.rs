@@ -67,7 +67,7 @@ pub use namespace::Namespace;
 pub use node::{Distribution, Node, NodeReadiness, Taint, TaintEffect};
 pub use observation::{FailureKind, Item, Listed, Malformed, ObjectName, Observation};
 pub use persistent_volume::PersistentVolume;
-pub use pod::{Cause, Constraints, Diagnosis, EmptyDir, Exit, Placement, Pod, Taints};
+pub use pod::{Cause, Constraints, Diagnosis, EmptyDir, Exit, Placement, Pod, PodPhase, Taints};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;

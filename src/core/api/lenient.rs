@@ -1,4 +1,4 @@
-//! Enumerated values in stored objects, which another version of maint may have written.
+//! Enumerated values in API objects, which another program or another version of maint may have written.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -24,6 +24,14 @@ impl<T: Copy + FromStr> Lenient<T> {
         match self {
             Self::Known(value) => Ok(*value),
             Self::Unknown(text) => text.parse(),
+        }
+    }
+
+    /// The value, if this version knows it.
+    pub const fn known(&self) -> Option<T> {
+        match self {
+            Self::Known(value) => Some(*value),
+            Self::Unknown(_) => None,
         }
     }
 

@@ -4,7 +4,7 @@ mod summary;
 
 use super::operator::Operator;
 use super::view::PodEntry;
-use crate::facts::{PodDisruptionBudget, UnhealthyPolicy};
+use crate::facts::{PodDisruptionBudget, PodPhase, UnhealthyPolicy};
 
 pub use summary::{BudgetSummary, BudgetVerdict};
 pub(super) use summary::{count_disruptions, exceeded_limit, is_static, summaries};
@@ -109,7 +109,7 @@ impl Refusal {
 /// Predicts the response to an eviction of this pod, using the API server's order of checks (policy/v1, 1.36).
 pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
     let pod = entry.pod;
-    if pod.is_terminating() || pod.is_finished() || pod.phase == "Pending" {
+    if pod.is_terminating() || pod.is_finished() || pod.phase == PodPhase::Pending {
         return EvictionCheck::Unrestricted;
     }
     if let Some(why) = &entry.budgets_unknown {

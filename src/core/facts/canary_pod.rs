@@ -1,8 +1,8 @@
 //! Canary pods, with their phase and termination message.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata, Pod};
-use crate::api::{SourceId, names};
+use super::{Fields, Malformed, Metadata, Pod, PodPhase};
+use crate::api::{Lenient, SourceId, names};
 
 /// A pod in the canary's namespace.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub struct CanaryPod {
     /// Name, uid, annotations, deletion.
     pub metadata: Metadata,
     /// `status.phase`
-    pub phase: String,
+    pub phase: Lenient<PodPhase>,
     /// The container's termination message. Empty until it terminates.
     pub output: String,
     /// The reasons and messages of the pod and its container, which explain why it is waiting or has ended.
@@ -45,7 +45,7 @@ impl Source for CanaryPod {
         let output = terminated.map_or(Ok(None), |terminated| terminated.optional_str("message"))?;
         Ok(Self {
             metadata: Metadata::of(root)?,
-            phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
+            phase: status.optional_str("phase")?.unwrap_or_default().into(),
             output: output.unwrap_or_default().to_owned(),
             reasons,
         })

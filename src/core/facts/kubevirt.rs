@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
-use crate::api::SourceId;
+use crate::api::{Lenient, SourceId};
 
 const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> SourceSpec {
     SourceSpec {
@@ -20,6 +20,22 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
     }
 }
 
+crate::api::names! {
+    /// The phases of an instance or a migration that maint tells apart.
+    VirtualPhase, "phase", {
+        /// It was accepted.
+        Pending = "Pending",
+        /// Its pod has no node yet.
+        Scheduling = "Scheduling",
+        /// It has started.
+        Running = "Running",
+        /// It has ended.
+        Succeeded = "Succeeded",
+        /// It has ended with an error.
+        Failed = "Failed",
+    }
+}
+
 /// A running virtual machine (`virtualmachineinstances`). A stopped one has no instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Instance {
@@ -29,7 +45,7 @@ pub struct Instance {
     /// applies.
     pub eviction_strategy: Option<String>,
     /// `status.phase`: Pending, Scheduling, Scheduled, Running, Succeeded, Failed ...; empty for a new one.
-    pub phase: String,
+    pub phase: Lenient<VirtualPhase>,
     /// `status.nodeName`; empty while it has none.
     pub node: String,
     /// `status.conditions`: LiveMigratable, Ready and others.
@@ -51,8 +67,8 @@ pub struct MigrationState {
 
 impl Instance {
     /// Whether the instance has succeeded or failed.
-    pub fn is_finished(&self) -> bool {
-        matches!(self.phase.as_str(), "Succeeded" | "Failed")
+    pub const fn is_finished(&self) -> bool {
+        matches!(self.phase, Lenient::Known(VirtualPhase::Succeeded | VirtualPhase::Failed))
     }
 
     /// Returns the LiveMigratable condition, if present.
@@ -94,7 +110,7 @@ impl Source for Instance {
         Ok(Self {
             metadata: namespaced(root)?,
             eviction_strategy: spec.optional_str("evictionStrategy")?.map(str::to_owned),
-            phase: text(&status, "phase")?,
+            phase: text(&status, "phase")?.as_str().into(),
             node: text(&status, "nodeName")?,
             conditions: Condition::list(&status)?,
             migration: migration.transpose()?,
@@ -110,13 +126,13 @@ pub struct Migration {
     /// `spec.vmiName`
     pub instance: String,
     /// `status.phase`. Empty until the controller has seen the object.
-    pub phase: String,
+    pub phase: Lenient<VirtualPhase>,
 }
 
 impl Migration {
     /// Whether the migration has succeeded or failed.
-    pub fn is_finished(&self) -> bool {
-        matches!(self.phase.as_str(), "Succeeded" | "Failed")
+    pub const fn is_finished(&self) -> bool {
+        matches!(self.phase, Lenient::Known(VirtualPhase::Succeeded | VirtualPhase::Failed))
     }
 }
 
@@ -129,7 +145,7 @@ impl Source for Migration {
         Ok(Self {
             metadata: namespaced(root)?,
             instance: root.object("spec")?.str("vmiName")?.to_owned(),
-            phase: status.map_or(Ok(String::new()), |status| text(&status, "phase"))?,
+            phase: status.map_or(Ok(String::new()), |status| text(&status, "phase"))?.as_str().into(),
         })
     }
 }

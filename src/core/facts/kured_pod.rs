@@ -5,8 +5,8 @@
 //! DaemonSets first and lists pods with their selectors, which avoids listing all pods in the cluster.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Container, Fields, Malformed, Metadata, Shared, TriState};
-use crate::api::SourceId;
+use super::{Condition, Container, Fields, Malformed, Metadata, PodPhase, Shared, TriState};
+use crate::api::{Lenient, SourceId};
 
 /// A kured pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct KuredPod {
     /// `spec.containers`, with command, arguments and environment.
     pub containers: Shared<Vec<Container>>,
     /// `status.phase`
-    pub phase: String,
+    pub phase: Lenient<PodPhase>,
     /// Whether the Ready condition is True.
     pub has_ready_condition: bool,
     /// `status.podIP`; none while it has none.
@@ -69,12 +69,12 @@ impl Resolver {
 impl KuredPod {
     /// Whether the pod is Running, Ready and not terminating.
     pub fn is_ready(&self) -> bool {
-        self.phase == "Running" && self.metadata.deletion_timestamp.is_none() && self.has_ready_condition
+        self.phase == PodPhase::Running && self.metadata.deletion_timestamp.is_none() && self.has_ready_condition
     }
 
     /// Whether the phase is Succeeded or Failed.
-    pub fn is_finished(&self) -> bool {
-        matches!(self.phase.as_str(), "Succeeded" | "Failed")
+    pub const fn is_finished(&self) -> bool {
+        self.phase.is_finished()
     }
 }
 
@@ -110,7 +110,7 @@ impl Source for KuredPod {
             metadata,
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
             containers: Container::list(&spec)?.into(),
-            phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
+            phase: status.optional_str("phase")?.unwrap_or_default().into(),
             has_ready_condition: Condition::list(&status)?
                 .iter()
                 .any(|one| one.kind == "Ready" && one.status == TriState::True),

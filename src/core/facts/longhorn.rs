@@ -3,6 +3,7 @@
 //! Fields that Longhorn always writes (no `omitempty` in longhorn-manager) are required. Maps, lists and fields from
 //! newer releases can be null or missing.
 
+mod states;
 mod system;
 
 use std::collections::BTreeMap;
@@ -11,8 +12,9 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, MinimalMetadata, SharedString, SmallMap, TriState};
-use crate::api::SourceId;
+use crate::api::{Lenient, SourceId};
 
+pub use states::{AttachState, ProcessState, Robustness};
 pub use system::{Attachment, Disk, DiskSpace, InstanceManager, Node, Ticket};
 
 const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> SourceSpec {
@@ -72,9 +74,9 @@ pub struct Volume {
     /// `spec.migrationNodeID`; empty when not migrating.
     pub migration_node: SharedString,
     /// `status.state`
-    pub state: SharedString,
+    pub state: Lenient<AttachState>,
     /// `status.robustness`
-    pub robustness: SharedString,
+    pub robustness: Lenient<Robustness>,
     /// `status.currentNodeID`; empty when detached.
     pub current_node: SharedString,
     /// `status.lastDegradedAt`
@@ -339,7 +341,7 @@ pub struct Engine {
     /// without a mode are retained.
     pub replica_addresses: SmallMap,
     /// `status.currentState`: running, stopped, error ...; empty before the first report.
-    pub current_state: SharedString,
+    pub current_state: Lenient<ProcessState>,
     /// `status.currentSize` in bytes, stored as a string in the API. `None` before the first report.
     pub current_size: Option<i64>,
     /// `status.isExpanding`; none before the first report (it is always written afterwards).
@@ -412,7 +414,7 @@ impl Source for Engine {
             volume: root.object("spec")?.str("volumeName")?.into(),
             replica_modes: modes.into(),
             replica_addresses: addresses.into(),
-            current_state: status.shared_str("currentState")?,
+            current_state: status.optional_str("currentState")?.unwrap_or_default().into(),
             current_size: bytes(&status, "currentSize")?,
             is_expanding: status.optional_bool("isExpanding")?,
             rebuilds,

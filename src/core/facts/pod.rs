@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, TriState};
-use crate::api::{SourceId, names};
+use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
@@ -16,6 +16,27 @@ pub use placement::{EmptyDir, Placement};
 
 /// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
+
+crate::api::names! {
+    /// The phase of a pod.
+    PodPhase, "pod phase", {
+        /// A container has not started yet.
+        Pending = "Pending",
+        /// A container is running or restarting.
+        Running = "Running",
+        /// All containers have exited with code 0.
+        Succeeded = "Succeeded",
+        /// All containers have exited, and one has failed.
+        Failed = "Failed",
+    }
+}
+
+impl Lenient<PodPhase> {
+    /// Whether the phase is Succeeded or Failed.
+    pub const fn is_finished(&self) -> bool {
+        matches!(self, Self::Known(PodPhase::Succeeded | PodPhase::Failed))
+    }
+}
 
 /// A Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +46,7 @@ pub struct Pod {
     /// `spec.nodeName`; none while it is not scheduled.
     pub node_name: Option<String>,
     /// `status.phase`
-    pub phase: String,
+    pub phase: Lenient<PodPhase>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
     /// `status.startTime`, when the kubelet first saw the pod.
@@ -170,7 +191,7 @@ impl Pod {
             }
             Some(Diagnosis { ended: Some(cause), .. } | Diagnosis { waiting: Some(cause), .. }) => cause.to_string(),
             Some(Diagnosis { exit: Some(exit), .. }) => format!("last exit code {}: {}", exit.code, exit.cause),
-            _ if self.phase == "Running" => "Running, but its readiness checks do not pass".to_owned(),
+            _ if self.phase == PodPhase::Running => "Running, but its readiness checks do not pass".to_owned(),
             _ => format!("phase {}", self.phase),
         }
     }
@@ -207,8 +228,8 @@ impl Pod {
     }
 
     /// Whether the phase is Succeeded or Failed.
-    pub fn is_finished(&self) -> bool {
-        matches!(self.phase.as_str(), "Succeeded" | "Failed")
+    pub const fn is_finished(&self) -> bool {
+        self.phase.is_finished()
     }
 }
 
@@ -230,7 +251,7 @@ impl Source for Pod {
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
-            phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
+            phase: status.optional_str("phase")?.unwrap_or_default().into(),
             conditions: Condition::list(&status)?,
             started: status.optional_time("startTime")?,
             controller: OwnerReference::list(&metadata)?.into_iter().find(|owner| owner.controller),

@@ -36,7 +36,7 @@ use super::support::reading::required;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::backup::Progress;
-use crate::facts::{Listed, Metadata, Pod};
+use crate::facts::{Listed, Metadata, Pod, PodPhase};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Backups,
@@ -245,7 +245,7 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
         return;
     }
     // A running pod without a node name may be on the target.
-    let here = pod.node_name.as_deref().map_or(pod.phase == "Running", |node| node == input.target);
+    let here = pod.node_name.as_deref().map_or(pod.phase == PodPhase::Running, |node| node == input.target);
     let fits = |(key, value, _): &&(&str, Option<&str>, &str)| {
         pod.metadata.labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
     };
@@ -260,7 +260,8 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
             format!("pod {name} on {target} is a {tool} destination; any transfer in progress would be interrupted");
         return draft.warn(Reason::BackupPodOnTarget, message, evidence);
     }
-    if let Some(why) = abandoned::why(pod.metadata.created, None, input.now).filter(|_| pod.phase == "Pending") {
+    if let Some(why) = abandoned::why(pod.metadata.created, None, input.now).filter(|_| pod.phase == PodPhase::Pending)
+    {
         let message = format!("pod {name} of {tool} on {target} is still Pending: {why}");
         return draft.add(Status::Warn, Reason::BackupAbandoned, message, pod.metadata.created, vec![evidence]);
     }

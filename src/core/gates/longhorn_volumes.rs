@@ -47,10 +47,10 @@ use jiff::Timestamp;
 use super::support::baseline::is_in_baseline;
 use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
-use super::support::storage::{NodeIndex, required};
+use super::support::storage::{List, NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
-use crate::facts::longhorn::Volume;
+use crate::facts::longhorn::{AttachState, Robustness, Volume};
 use view::{LonghornIndex, Problem, VolumeState};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -167,7 +167,9 @@ pub(crate) fn replenishment_ends<'a>(input: &'a GateInput<'a>) -> Option<Timesta
     };
     let cluster = read(&mut draft, input);
     let waiting = volumes.iter().filter(|volume| {
-        volume.metadata.deletion_timestamp.is_none() && volume.state == "attached" && volume.robustness == "degraded"
+        volume.metadata.deletion_timestamp.is_none()
+            && volume.state == AttachState::Attached
+            && volume.robustness == Robustness::Degraded
     });
     let ends = waiting.filter_map(|volume| attached::replenishment_end(&VolumeState::new(&cluster, volume)));
     ends.filter(|end| *end > input.now).max()
@@ -206,7 +208,7 @@ fn examine<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Found {
         if excused.iter().any(|problem| problem.reason == Reason::LonghornVolumeInTransition) {
             found.moving += 1;
         } else if !excused.is_empty()
-            || (volume.state == "attached" && volume.robustness == "degraded" && !volume.standby)
+            || (volume.state == AttachState::Attached && volume.robustness == Robustness::Degraded && !volume.standby)
         {
             found.degraded += 1;
         }
@@ -224,7 +226,10 @@ struct Totals {
 
 impl Totals {
     fn of(volumes: &[&Volume]) -> Self {
-        Self { all: volumes.len(), attached: volumes.iter().filter(|volume| volume.state == "attached").count() }
+        Self {
+            all: volumes.len(),
+            attached: volumes.iter().filter(|volume| volume.state == AttachState::Attached).count(),
+        }
     }
 }
 

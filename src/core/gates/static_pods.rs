@@ -29,7 +29,7 @@ use super::support::reading::mirror_pods;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_OWNER;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
-use crate::facts::{Listed, Node, Pod};
+use crate::facts::{Listed, Node, Pod, PodPhase};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -84,7 +84,7 @@ fn node_of(pod: &Pod) -> &str {
 }
 
 fn is_completed(pod: &Pod) -> bool {
-    pod.phase == "Succeeded" && !pod.restarts_always
+    pod.phase == PodPhase::Succeeded && !pod.restarts_always
 }
 
 fn is_skipped(input: &GateInput<'_>, node: &Node) -> bool {

@@ -25,7 +25,7 @@ pub(super) mod tests;
 use super::support::storage::{NodeIndex, required};
 use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
-use crate::facts::kubevirt::{Instance, Migration};
+use crate::facts::kubevirt::{Instance, Migration, VirtualPhase};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -93,7 +93,8 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// Whether the instance is on the target. A scheduled instance without a node name is assumed to be.
 fn is_on_target(input: &GateInput<'_>, instance: &Instance) -> bool {
-    let is_pending = matches!(instance.phase.as_str(), "" | "Pending" | "Scheduling");
+    let is_pending = instance.phase.is_empty()
+        || matches!(instance.phase.known(), Some(VirtualPhase::Pending | VirtualPhase::Scheduling));
     instance.node == input.target || (instance.node.is_empty() && !is_pending)
 }
 
@@ -167,7 +168,7 @@ impl<'a> EvictionChecker<'a> {
         let (object, field, value, since) = match (request, running) {
             (Some(request), _) => {
                 let object = format!("VirtualMachineInstanceMigration {}", request.metadata.full_name());
-                let phase = if request.phase.is_empty() { "new" } else { &request.phase };
+                let phase = if request.phase.is_empty() { "new" } else { request.phase.as_str() };
                 (object, "status.phase", phase, request.metadata.created)
             }
             (None, Some(state)) => {
@@ -244,9 +245,9 @@ fn report_transition(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &In
     let (name, target) = (instance.metadata.full_name(), input.target);
     let (state, field, value, since) = match instance.metadata.deletion_timestamp {
         Some(at) => ("terminating", "metadata.deletionTimestamp", at.to_string(), Some(at)),
-        None if instance.phase == "Running" => return false,
+        None if instance.phase == VirtualPhase::Running => return false,
         None => {
-            let phase = if instance.phase.is_empty() { "not set" } else { &instance.phase };
+            let phase = if instance.phase.is_empty() { "not set" } else { instance.phase.as_str() };
             ("starting", "status.phase", phase.to_owned(), instance.metadata.created)
         }
     };

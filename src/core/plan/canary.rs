@@ -11,7 +11,7 @@ use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::{CanaryRecord, CanaryResult};
 use crate::api::{Phase, Reason, Time, after, names};
 use crate::config::Severity;
-use crate::facts::{CanaryPod, Item, Node, Pod, Source};
+use crate::facts::{CanaryPod, Item, Node, Pod, PodPhase, Source};
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
@@ -103,12 +103,12 @@ pub(super) fn evaluate(run: &mut Run<'_>) {
     let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
     let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
     let (reason, message, result) = match find(run) {
-        CanaryPodState::Latest(pod) if matches!(pod.phase.as_str(), "Succeeded" | "Failed") => {
+        CanaryPodState::Latest(pod) if pod.phase.is_finished() => {
             let result = serde_json::from_str::<CanaryResult>(&pod.output).ok();
             let summary =
                 result.as_ref().map_or_else(|| format!("no result, {}", describe_pod(pod)), ToString::to_string);
             let max_lost = run.input.settings.canary.max_lost;
-            if pod.phase == "Succeeded" && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
+            if pod.phase == PodPhase::Succeeded && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
                 (Reason::Passed.as_str(), format!("canary passed: {summary}"), result)
             } else {
                 (Reason::CanaryFailed.as_str(), format!("canary failed: {summary}"), result)

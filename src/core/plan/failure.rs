@@ -5,7 +5,7 @@ use super::{Effect, kured_commit};
 use crate::api::record::{ActionFailure, Maintenance};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
-use crate::facts::{Cause, Diagnosis, Node, Pod};
+use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase};
 use crate::notification::Notification;
 use crate::text::tail;
 
@@ -33,13 +33,13 @@ pub struct Rejection {
 fn of_pod(run: &Run<'_>, pod: &Pod) -> Option<ActionFailure> {
     let Diagnosis { ended, waiting, exit } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
     let is_overdue = pod.metadata.created.is_some_and(|created| run.input.now >= after(created, START_SECONDS));
-    let (exit_code, cause) = match (pod.phase.as_str(), exit) {
-        ("Failed", Some(exit)) => {
+    let (exit_code, cause) = match (pod.phase.known()?, exit) {
+        (PodPhase::Failed, Some(exit)) => {
             let reason = ended.map_or(exit.cause.reason, |cause| cause.reason);
             (Some(exit.code), Cause { reason, message: exit.cause.message })
         }
-        ("Failed", None) => (None, ended.or(waiting).unwrap_or_default()),
-        ("Pending", _) if is_overdue => (None, waiting?),
+        (PodPhase::Failed, None) => (None, ended.or(waiting).unwrap_or_default()),
+        (PodPhase::Pending, _) if is_overdue => (None, waiting?),
         _ => return None,
     };
     Some(failure(pod, exit_code, cause))
@@ -171,7 +171,7 @@ pub fn can_retry(record: &Maintenance) -> bool {
 pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
     match run.action_pod() {
         _ if run.status.action_failure.is_none() => return false,
-        ActionPod::Found(pod) if pod.phase == "Pending" && !pod.is_terminating() => delete(run, pod),
+        ActionPod::Found(pod) if pod.phase == PodPhase::Pending && !pod.is_terminating() => delete(run, pod),
         ActionPod::Unreadable => {}
         _ => return false,
     }

@@ -7,7 +7,7 @@ use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use super::{Effect, Preflight, failure, sentinel};
 use crate::api::{Action, Outcome, Phase};
-use crate::facts::{Metadata, Node};
+use crate::facts::{Metadata, Node, PodPhase};
 
 pub(super) fn pod_name(run: &Run<'_>) -> String {
     format!("maint-{}-preflight", run.name())
@@ -34,7 +34,7 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     }
     let pod = format!("preflight pod {}/{name}", of.namespace(run.input.settings));
     match run.own_pod(&name) {
-        ActionPod::Found(pod) if pod.phase == "Succeeded" => return true,
+        ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded => return true,
         _ if run.is_past_deadline() => {
             run.back_out(Outcome::ActionNotStarted, Phase::Failed, format!("{pod} did not finish in time"));
             return false;

@@ -5,7 +5,7 @@ use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use super::{failure, held, kured_commit};
 use crate::api::{Action, Outcome, Phase};
 use crate::config::Severity;
-use crate::facts::Node;
+use crate::facts::{Node, PodPhase};
 use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
@@ -66,7 +66,7 @@ fn timeout_outcome(run: &Run<'_>, node: &Node) -> (Outcome, String) {
 fn has_succeeded(run: &Run<'_>) -> bool {
     match run.action() {
         Ok(Action::External) => run.input.record.spec.action_done.as_ref().is_some_and(|done| !done.failed),
-        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::Found(pod) if pod.phase == "Succeeded"),
+        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded),
         Ok(Action::Kured) | Err(_) => false,
     }
 }

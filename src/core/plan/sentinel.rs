@@ -10,7 +10,7 @@ use super::{Effect, failure, preflight};
 use crate::api::record::Sentinel;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::config::Severity;
-use crate::facts::{DaemonSet, Node, Pod};
+use crate::facts::{DaemonSet, Node, Pod, PodPhase};
 use crate::gates::is_action_pod;
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::notification::Notification;
@@ -130,7 +130,7 @@ pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
     }
     match run.sentinel_pod(false) {
         ActionPod::Unreadable => run.requeue_in(FAST_POLL_SECONDS),
-        ActionPod::Found(pod) if pod.phase == "Succeeded" => return true,
+        ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded => return true,
         ActionPod::Found(_) => {
             run.status.message = format!("creating kured's sentinel {} on the node", sentinel.path);
             run.requeue_in(FAST_POLL_SECONDS);
@@ -194,7 +194,7 @@ fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_
     }
     match remove_pod {
         ActionPod::Found(pod) if pod.is_finished() => {
-            if pod.phase == "Failed" {
+            if pod.phase == PodPhase::Failed {
                 let (node, name) = (run.node_name(), &pod.metadata.name);
                 let text = format!(
                     "cannot remove kured's sentinel {} from {node} (pod {name} failed): remove it manually, or \

@@ -8,6 +8,7 @@ use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Strategy, Time, after};
 use crate::config::Severity;
 use crate::drain::is_only_node;
+use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Node, Observation};
 use crate::matrix::Probe;
 use crate::mutant;
@@ -133,7 +134,9 @@ fn blocked_rebuilds(run: &Run<'_>) -> String {
         Observation::Failed { .. } => "; it is unknown how many volumes cannot rebuild meanwhile".to_owned(),
         Observation::Known { value, .. } => {
             let waits = value.iter().filter(|item| match item {
-                Item::Good(volume) => matches!(volume.robustness.as_str(), "degraded" | "faulted"),
+                Item::Good(volume) => {
+                    matches!(volume.robustness.known(), Some(Robustness::Degraded | Robustness::Faulted))
+                }
                 Item::Malformed(_) => true,
             });
             match waits.count() {

@@ -1,7 +1,9 @@
 //! Longhorn's nodes and disks, instance managers and volume attachments.
 
-use super::{Condition, Fields, Malformed, MinimalMetadata, Replica, Source, SourceSpec, conditions, spec};
-use crate::api::SourceId;
+use super::{
+    Condition, Fields, Malformed, MinimalMetadata, ProcessState, Replica, Source, SourceSpec, conditions, spec,
+};
+use crate::api::{Lenient, SourceId};
 use crate::facts::{SharedString, TriState};
 
 /// A node as Longhorn sees it (`nodes.longhorn.io`); its name is that of the Kubernetes Node.
@@ -147,7 +149,7 @@ pub struct InstanceManager {
     /// `spec.dataEngine`: v1 or v2; empty before 1.6 means v1.
     pub data_engine: SharedString,
     /// `status.currentState`: running, stopped, starting, error or unknown.
-    pub state: SharedString,
+    pub state: Lenient<ProcessState>,
     /// Names of the listed engines, running or not, from `status.instanceEngines` and from `status.instances` (removed
     /// in 1.11). The PodDisruptionBudget remains while any is listed.
     pub engines: Vec<String>,

@@ -7,7 +7,7 @@ use super::super::{Draft, GateInput};
 use super::{Job, abandoned, add_block, optional};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, SourceId, Strategy};
 use crate::facts::backup::Progress;
-use crate::facts::longhorn::Volume;
+use crate::facts::longhorn::{AttachState, Volume};
 use crate::facts::{Facts, Metadata};
 
 /// The final states of a backup, including `Unknown` (`backupInFinalState` in longhorn-manager).
@@ -110,7 +110,8 @@ impl Placement<'_> {
         let Some(volume) = self.volumes.get(name) else { return name.is_empty() || !self.complete };
         let replica = self.replicas.get(name).is_some_and(|nodes| nodes.contains(target));
         // A volume that is not detached and reports no node may be on the target.
-        let attached = volume.current_node == target || (volume.current_node.is_empty() && volume.state != "detached");
+        let attached =
+            volume.current_node == target || (volume.current_node.is_empty() && volume.state != AttachState::Detached);
         attached || (input.moment == Moment::Start && replica)
     }
 }

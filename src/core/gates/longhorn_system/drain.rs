@@ -7,7 +7,7 @@ use super::super::support::longhorn_settings::{DrainPolicy, Setting};
 use super::scheduler::{Scheduler, locations_elsewhere};
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
-use crate::facts::longhorn::{Replica, Volume};
+use crate::facts::longhorn::{AttachState, ProcessState, Replica, Volume};
 
 /// The type of a ticket that was created through Longhorn's API or UI.
 const MANUAL_TICKET: &str = "longhorn-api";
@@ -44,7 +44,8 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     match policy {
         DrainPolicy::AlwaysAllow => {}
         DrainPolicy::BlockIfLast | DrainPolicy::AllowIfStopped if drains => {
-            let stopped = |volume: &Volume| policy == DrainPolicy::AllowIfStopped && volume.state == "detached";
+            let stopped =
+                |volume: &Volume| policy == DrainPolicy::AllowIfStopped && volume.state == AttachState::Detached;
             let unprotected = held.iter().filter(|(volume, ..)| !stopped(volume));
             problems.extend(
                 unprotected.filter_map(|(_, replica, all)| check_protected_peer(system, replica, all, &policy_name)),
@@ -84,7 +85,7 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
 /// budget.
 fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
     let manager = |one: &&&crate::facts::longhorn::InstanceManager| {
-        one.kind != "engine" && one.state == "running" && system.is_protected(one)
+        one.kind != "engine" && one.state == ProcessState::Running && system.is_protected(one)
     };
     system.nodes.is_schedulable(&replica.node) && system.managers_on(&replica.node).iter().any(|one| manager(&one))
 }

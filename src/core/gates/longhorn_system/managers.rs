@@ -3,7 +3,7 @@
 use super::super::support::longhorn_settings::Setting;
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
-use crate::facts::longhorn::InstanceManager;
+use crate::facts::longhorn::{AttachState, InstanceManager, ProcessState};
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     for manager in &selection.managers {
@@ -26,7 +26,7 @@ fn object(manager: &InstanceManager) -> String {
 }
 
 fn is_running(manager: &InstanceManager) -> bool {
-    manager.state == "running" && manager.metadata.deletion_timestamp.is_none()
+    manager.state == ProcessState::Running && manager.metadata.deletion_timestamp.is_none()
 }
 
 fn engine(manager: &InstanceManager) -> &str {
@@ -48,7 +48,7 @@ fn on_deleted_node(system: &System<'_>, manager: &InstanceManager) -> Option<Pro
 /// Reports an instance manager that is not running, unless it is an empty leftover of an upgrade next to a running one.
 fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     let node = &manager.node;
-    if manager.state == "running" || !is_required_on(system, node) || system.nodes.is_gone(node) {
+    if manager.state == ProcessState::Running || !is_required_on(system, node) || system.nodes.is_gone(node) {
         return None;
     }
     let sibling =
@@ -56,7 +56,7 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
     if !manager.has_instances && system.managers_on(node).iter().any(|other| sibling(&other)) {
         return None;
     }
-    let (name, state) = (&manager.metadata.name, &manager.state);
+    let (name, state) = (&manager.metadata.name, manager.state.as_str());
     let message = format!("instance manager {name} on {node} is in state {state}");
     let evidence = Evidence::new(object(manager), "status.currentState", state, "running");
     Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerNotRunning, message, evidence))
@@ -71,7 +71,7 @@ fn none_running(system: &System<'_>, node: &str) -> Option<Problem> {
         return None;
     }
     let empty = system.replicas_on(node).is_empty();
-    if here().any(|manager| manager.state != "running")
+    if here().any(|manager| manager.state != ProcessState::Running)
         || (empty && system.settings.get("v1-data-engine", "v1") == Setting::Value("false".to_owned()))
     {
         // `not_running` already reports the first case.
@@ -97,10 +97,10 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
     let foreign = |name: &str| match system.volume_of_engine(name) {
         // Gate `longhorn-volumes` reports volumes that are migrating or in transition.
         Some(volume) if !volume.migration_node.is_empty() => None,
-        Some(volume) if volume.state == "attached" && volume.current_node != manager.node => {
+        Some(volume) if volume.state == AttachState::Attached && volume.current_node != manager.node => {
             Some(format!("whose volume is attached to {}", volume.current_node))
         }
-        Some(volume) if volume.state == "detached" => Some("whose volume is detached".to_owned()),
+        Some(volume) if volume.state == AttachState::Detached => Some("whose volume is detached".to_owned()),
         Some(_) => None,
         None => system.engines_complete.then(|| "which does not exist".to_owned()),
     };

@@ -3,7 +3,7 @@
 use super::scheduler::{Obstacle, Scheduler, locations_elsewhere};
 use super::system::{Problem, Selection, System, label};
 use crate::api::{Reason, Status, Strategy};
-use crate::facts::longhorn::{Node, Volume};
+use crate::facts::longhorn::{AttachState, Node, Volume};
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     let input = system.input;
@@ -14,8 +14,10 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     let Some(node) = system.members.get(input.target).filter(is_reported).filter(|_| replicas_fail) else { return };
     let mut scheduler = Scheduler::new(system);
     // The replicas of a detached volume are stopped, so they do not fail.
-    let attached =
-        selection.volumes.iter().filter(|one| one.state == "attached" && one.metadata.deletion_timestamp.is_none());
+    let attached = selection
+        .volumes
+        .iter()
+        .filter(|one| one.state == AttachState::Attached && one.metadata.deletion_timestamp.is_none());
     // Most obstacles affect every volume, so list each only once.
     let mut listed = Vec::new();
     for mut problem in attached.filter_map(|volume| check_volume(system, &mut scheduler, node, volume)) {

@@ -9,7 +9,7 @@ use super::super::support::longhorn_settings::Setting;
 use super::super::support::storage::runs_engine_image;
 use super::system::System;
 use crate::api::{Evidence, Status};
-use crate::facts::longhorn::{Disk, DiskSpace, Node, Replica, Volume};
+use crate::facts::longhorn::{Disk, DiskSpace, Node, ProcessState, Replica, Volume};
 
 const MINIMAL_AVAILABLE: &str = "storage-minimal-available-percentage";
 const OVER_PROVISIONING: &str = "storage-over-provisioning-percentage";
@@ -169,7 +169,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         if !self.system.nodes.is_schedulable(name) {
             return Err(obstacle(format!("Node {name}"), "spec.unschedulable", "true", "false"));
         }
-        let mut running = self.system.managers_on(name).iter().filter(|one| one.state == "running");
+        let mut running = self.system.managers_on(name).iter().filter(|one| one.state == ProcessState::Running);
         if !running.any(|one| one.kind != "engine" && (one.data_engine == "v2") == (volume.data_engine == "v2")) {
             return Err(on_node(node, "the instance manager", "not running", "one for the volume's data engine"));
         }

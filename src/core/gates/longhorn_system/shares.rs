@@ -2,11 +2,11 @@
 
 use super::system::{Problem, Selection, System, label};
 use crate::api::{Evidence, Moment, Reason, Status};
-use crate::facts::longhorn::Volume;
+use crate::facts::longhorn::{AttachState, Volume};
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     for volume in &selection.volumes {
-        let attached = volume.state == "attached" && volume.metadata.deletion_timestamp.is_none();
+        let attached = volume.state == AttachState::Attached && volume.metadata.deletion_timestamp.is_none();
         if !attached || volume.migratable {
             continue;
         }

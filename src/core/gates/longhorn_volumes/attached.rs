@@ -7,9 +7,9 @@ use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use super::{detached, local};
-use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
+use crate::api::{Evidence, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::facts::TriState;
-use crate::facts::longhorn::{Engine, Replica};
+use crate::facts::longhorn::{Engine, ProcessState, Replica, Robustness};
 use crate::mutant;
 
 pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
@@ -82,11 +82,13 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
         let evidence = vec![Evidence::new(format!("Engine {name}"), field, "not set", "a value")];
         view.problem(Status::Unknown, Reason::ObservationMalformed, what, evidence)
     };
-    match engine.current_state.as_str() {
-        "running" => {}
-        "" => found.push(unknown("status.currentState", "has an engine that has not reported yet")),
+    match &engine.current_state {
+        Lenient::Known(ProcessState::Running) => {}
+        state if state.is_empty() => {
+            found.push(unknown("status.currentState", "has an engine that has not reported yet"))
+        }
         state => {
-            let evidence = view.evidence("engine status.currentState", state, "running");
+            let evidence = view.evidence("engine status.currentState", state.as_str(), "running");
             let what = format!("is attached, but its engine is in state {state}");
             found.push(view.block(Reason::LonghornVolumeRobustnessUnknown, &what, evidence));
         }
@@ -180,7 +182,7 @@ fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen
         what = format!("{what}; {disabled}");
     }
     let evidence = view.evidence(format!("rebuild of {name}"), seen_as, "RW");
-    let since = view.volume.last_degraded_at.filter(|_| view.volume.robustness == "degraded");
+    let since = view.volume.last_degraded_at.filter(|_| view.volume.robustness == Robustness::Degraded);
     let remediation = remediation_for(view, Reason::LonghornVolumeRebuilding);
     Problem { since, outlook: remediation, ..view.block(Reason::LonghornVolumeRebuilding, &what, evidence) }
 }
@@ -198,14 +200,16 @@ fn robustness(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>,
     if volume.standby {
         return None;
     }
-    let evidence = view.evidence("status.robustness", &volume.robustness, "healthy");
-    match volume.robustness.as_str() {
-        "faulted" => Some(view.block(Reason::LonghornVolumeFaulted, "is faulted: it has no usable replica", evidence)),
-        "unknown" => {
+    let evidence = view.evidence("status.robustness", volume.robustness.as_str(), "healthy");
+    match volume.robustness.known()? {
+        Robustness::Faulted => {
+            Some(view.block(Reason::LonghornVolumeFaulted, "is faulted: it has no usable replica", evidence))
+        }
+        Robustness::Unknown => {
             let what = "is attached, and its robustness is unknown";
             Some(view.block(Reason::LonghornVolumeRobustnessUnknown, what, evidence))
         }
-        "degraded" if !rebuilds => {
+        Robustness::Degraded if !rebuilds => {
             let lost = replicas.is_some_and(|replicas| replicas.iter().any(|state| state.on_target && !state.healthy));
             if view.moment() == Moment::Handover && lost {
                 return None;
@@ -401,5 +405,8 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
     let what = format!("has {healthy} of {expected} healthy{outside}{names}");
     let evidence = view.evidence(format!("healthy copies{outside}"), healthy.to_string(), &wanted.to_string());
     let block = view.block(Reason::LonghornVolumeDegraded, &what, evidence);
-    Some(Problem { since: view.volume.last_degraded_at.filter(|_| view.volume.robustness == "degraded"), ..block })
+    Some(Problem {
+        since: view.volume.last_degraded_at.filter(|_| view.volume.robustness == Robustness::Degraded),
+        ..block
+    })
 }

@@ -6,11 +6,12 @@ use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use crate::api::{Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::config::SingleReplica;
+use crate::facts::longhorn::Robustness;
 
 pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let volume = view.volume;
-    let robustness = view.evidence("status.robustness", &volume.robustness, "unknown (detached)");
-    if volume.robustness == "faulted" {
+    let robustness = view.evidence("status.robustness", volume.robustness.as_str(), "unknown (detached)");
+    if volume.robustness == Robustness::Faulted {
         let what = "is faulted: it has no usable replica";
         problems.push(view.block(Reason::LonghornVolumeFaulted, what, robustness));
     }
@@ -21,7 +22,7 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let never_used = volume.last_degraded_at.is_none()
         && replicas.iter().all(|state| state.is_unused() && !state.object.was_used)
         && !replicas.is_empty();
-    if never_used || volume.robustness == "faulted" {
+    if never_used || volume.robustness == Robustness::Faulted {
         return;
     }
     problems.extend(evicted(view, &replicas));

@@ -2,13 +2,14 @@
 
 use super::view::{Problem, ReplicaState, VolumeState};
 use crate::api::{Moment, Reason, Status};
+use crate::facts::longhorn::Robustness;
 
 /// Whether another run explains the problem, and the target holds no replica that the volume is about to lose.
 pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
     let (busy, volume) = (&view.cluster.busy_nodes, view.volume);
     let is_away = |node: &str| node != view.target() && busy.contains(node);
     let is_excusable = problem.status == Status::Block || problem.reason == Reason::LonghornDetachedIncomplete;
-    if !is_excusable || !busy.iter().any(|node| is_away(node)) || volume.robustness == "faulted" {
+    if !is_excusable || !busy.iter().any(|node| is_away(node)) || volume.robustness == Robustness::Faulted {
         return false;
     }
     let Some(replicas) = view.replica_states() else { return false };

@@ -5,22 +5,23 @@
 
 use super::view::{Problem, VolumeState};
 use crate::api::Reason;
+use crate::facts::longhorn::{AttachState, Robustness};
 use crate::text::duration;
 
 /// The problem of a volume in a transient state, or of a detached one that is requested.
 pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
-    let (input, state) = (view.cluster.input, view.volume.state.as_str());
+    let (input, state) = (view.cluster.input, &view.volume.state);
     let requested_at = view.pending_attachment().and_then(|one| one.created);
     let deleted_at = view.attachments().filter_map(|one| one.metadata.deletion_timestamp.as_deref().copied()).min();
-    let awaited_on = view.requested_node().filter(|_| match state {
-        "detached" => true,
-        "detaching" => deleted_at.is_none() && requested_at.is_some(),
+    let awaited_on = view.requested_node().filter(|_| match state.known() {
+        Some(AttachState::Detached) => true,
+        Some(AttachState::Detaching) => deleted_at.is_none() && requested_at.is_some(),
         _ => false,
     });
-    let since = match state {
-        "attaching" | "detached" => requested_at,
-        "detaching" => deleted_at.or(requested_at),
-        "creating" => view.volume.created,
+    let since = match state.known() {
+        Some(AttachState::Attaching | AttachState::Detached) => requested_at,
+        Some(AttachState::Detaching) => deleted_at.or(requested_at),
+        Some(AttachState::Creating) => view.volume.created,
         _ => None,
     };
     let age = since.map(|since| input.now.duration_since(since).as_secs());
@@ -34,9 +35,9 @@ pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
     };
     let stuck = if is_stuck { format!(" and is stuck (limit {})", duration(limit)) } else { String::new() };
     let cause = if has_engine_failed(view) { ": its engine failed" } else { "" };
-    let evidence = match awaited_on.filter(|_| state == "detached") {
+    let evidence = match awaited_on.filter(|_| *state == AttachState::Detached) {
         Some(node) => view.evidence("requested on", node, "no node while detached"),
-        None => view.evidence("status.state", state, "attached or detached"),
+        None => view.evidence("status.state", state.as_str(), "attached or detached"),
     };
     let block = view.block(Reason::LonghornVolumeInTransition, &format!("{what}{stuck}{cause}"), evidence);
     Problem { since, ..block }.lasting_if(is_stuck && view.has_all_nodes())
@@ -44,6 +45,6 @@ pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
 
 /// Longhorn marks a volume as faulted when its engine dies, even if its replicas are healthy.
 pub(super) fn has_engine_failed(view: &VolumeState<'_, '_>) -> bool {
-    view.volume.robustness == "faulted"
+    view.volume.robustness == Robustness::Faulted
         && view.replica_states().is_some_and(|replicas| replicas.iter().any(|state| state.healthy))
 }

@@ -9,7 +9,7 @@ use super::super::support::longhorn_settings::LonghornSettings;
 use super::{List, NodeIndex};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
 use crate::facts::VolumeAttachment;
-use crate::facts::longhorn::{Attachment, Engine, Replica, Volume};
+use crate::facts::longhorn::{AttachState, Attachment, Engine, Replica, Volume};
 
 /// A problem with one volume.
 #[derive(Debug)]
@@ -159,7 +159,8 @@ impl<'a, 'c> VolumeState<'a, 'c> {
     pub fn replica_states(&self) -> Option<Vec<ReplicaState<'a>>> {
         let nodes = self.cluster.nodes.as_ref()?;
         let index = self.cluster.replicas.as_ref().filter(|index| index.complete)?;
-        let engine = self.engine().filter(|engine| self.volume.state == "attached" && engine.reports_modes());
+        let engine =
+            self.engine().filter(|engine| self.volume.state == AttachState::Attached && engine.reports_modes());
         let modes = engine.map(|engine| &engine.replica_modes);
         let replicas = index.of(&self.volume.metadata.name).iter().copied();
         let live = || replicas.clone().filter(|replica| replica.metadata.deletion_timestamp.is_none());

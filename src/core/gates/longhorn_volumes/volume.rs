@@ -3,9 +3,9 @@
 use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::{attached, detached, transition};
-use crate::api::{Moment, Reason, Status};
+use crate::api::{Lenient, Moment, Reason, Status};
 use crate::facts::TriState;
-use crate::facts::longhorn::Volume;
+use crate::facts::longhorn::{AttachState, Volume};
 
 /// Appends the volume's problems to `problems`.
 pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
@@ -17,21 +17,21 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
         problems.push(problem.lasting_if(true));
         return;
     }
-    if !["healthy", "degraded", "faulted", "unknown"].contains(&volume.robustness.as_str()) {
-        problems.push(unrecognized_value(view, "status.robustness", &volume.robustness));
+    if let Lenient::Unknown(other) = &volume.robustness {
+        problems.push(unrecognized_value(view, "status.robustness", other));
     }
     problems.extend(operations_in_progress(view));
-    match volume.state.as_str() {
-        "attached" => attached::check(view, problems),
-        "detached" => {
+    match &volume.state {
+        Lenient::Known(AttachState::Attached) => attached::check(view, problems),
+        Lenient::Known(AttachState::Detached) => {
             let is_requested = view.requested_node().is_some();
             problems.extend(is_requested.then(|| transition::problem(view)));
             if !(is_requested && transition::has_engine_failed(view)) {
                 detached::check(view, problems);
             }
         }
-        "attaching" | "detaching" | "creating" | "deleting" => problems.push(transition::problem(view)),
-        other => problems.push(unrecognized_value(view, "status.state", other)),
+        Lenient::Known(_) => problems.push(transition::problem(view)),
+        Lenient::Unknown(other) => problems.push(unrecognized_value(view, "status.state", other)),
     }
     if view.moment() == Moment::Start {
         problems.extend(data_engine_v2(view));
@@ -111,6 +111,6 @@ pub(super) fn on_deleted_nodes(
         crate::api::Evidence::new(name, "spec.nodeID", &first.object.node, "a Node that exists"),
     ];
     // Longhorn deletes a stale replica only if it has failed.
-    let stays = view.volume.state == "detached" && gone.iter().any(|state| state.object.failed_at.is_none());
+    let stays = view.volume.state == AttachState::Detached && gone.iter().any(|state| state.object.failed_at.is_none());
     Some(view.problem(Status::Block, reason, &what, evidence).lasting_if(stays))
 }

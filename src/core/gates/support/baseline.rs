@@ -31,7 +31,7 @@ pub(crate) fn is_same_field(then: &Evidence, now: &Evidence) -> bool {
 
 /// Whether the field has the same value, or a count that has not dropped.
 pub(crate) fn is_no_lower(then: &Evidence, now: &Evidence) -> bool {
-    let has_risen = || count::<i64>(then).zip(count(now)).is_some_and(|(then, now)| now >= then);
+    let has_risen = || count::<i64>(then).zip(count::<i64>(now)).is_some_and(|(then, now)| now >= then);
     is_same_field(then, now) && (then.value == now.value || has_risen())
 }
 

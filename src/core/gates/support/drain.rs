@@ -4,7 +4,7 @@ use super::listing::{read_built_in, report_missing_field};
 use crate::api::{Evidence, Moment, Reason, SourceId};
 use crate::config::Settings;
 use crate::drain::{DrainInput, DrainView, cordon_cutoff};
-use crate::facts::Pod;
+use crate::facts::{Pod, PodPhase};
 use crate::gates::{Draft, GateInput};
 
 /// Classifies the target's pods, except maint's own action pods. Returns `None` and adds an unknown to the draft if
@@ -13,7 +13,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
     for pod in read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
         if pod.metadata.namespace.is_empty() {
             report_missing_field(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
-        } else if pod.node_name.is_none() && pod.phase == "Running" {
+        } else if pod.node_name.is_none() && pod.phase == PodPhase::Running {
             report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "a node name");
         }
     }

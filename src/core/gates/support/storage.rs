@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::longhorn::Volume;
+use crate::facts::longhorn::{AttachState, Volume};
 use crate::facts::{DaemonSet, Facts, Item, Listed, Node, Pod};
 use crate::gates::{Draft, GateInput, Read};
 
@@ -119,7 +119,8 @@ pub(crate) fn other_engine_images(facts: &Facts) -> BTreeSet<&str> {
     let Some(default) = facts.longhorn_settings.good().find(|one| one.metadata.name == "default-engine-image") else {
         return BTreeSet::new();
     };
-    let volumes = facts.longhorn_volumes.good().filter(|one| one.state == "attached" && one.data_engine != "v2");
+    let volumes =
+        facts.longhorn_volumes.good().filter(|one| one.state == AttachState::Attached && one.data_engine != "v2");
     volumes.map(|one| one.image.as_str()).filter(|image| !image.is_empty() && *image != default.value).collect()
 }
 

@@ -119,8 +119,12 @@ fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
                 "Job {}/{} is running on {} and would be interrupted",
                 pod.metadata.namespace, job.name, input.target
             );
-            let evidence =
-                Evidence::new(format!("Pod {}", pod.metadata.full_name()), "status.phase", &pod.phase, "Succeeded");
+            let evidence = Evidence::new(
+                format!("Pod {}", pod.metadata.full_name()),
+                "status.phase",
+                pod.phase.as_str(),
+                "Succeeded",
+            );
             draft.warn(Reason::JobRunningOnTarget, message, evidence);
         }
     }
