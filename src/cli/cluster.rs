@@ -11,7 +11,7 @@ use kube::api::GetParams;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, FailureKind, Fields, Item, Leadership, Lease, Node, Observation, Source as _};
+use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
@@ -205,11 +205,7 @@ impl Session {
 
     /// The node of the leader's pod, if the Lease and the facts' own pods show it.
     pub async fn leader_node(&self, facts: &Facts) -> Option<String> {
-        let Observation::Known { value: lease, .. } = self.lease().await else { return None };
-        let Leadership::Held(identity) = lease.leader(&self.settings, self.now()) else { return None };
-        // The identity is the pod name, `_` and a random suffix.
-        let (pod, _) = identity.rsplit_once('_')?;
-        facts.own_pods.good().find(|own| own.metadata.name == pod)?.node_name.clone()
+        facts.leader_node(self.lease().await.known()?, &self.settings, self.now()).map(str::to_owned)
     }
 
     /// Reads the current state of the given sources.

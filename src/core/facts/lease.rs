@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Facts, Fields, Malformed, Metadata};
 use crate::api::SourceId;
 use crate::config::Settings;
 
@@ -50,6 +50,16 @@ impl Lease {
         } else {
             Leadership::Held(&self.holder)
         }
+    }
+}
+
+impl Facts {
+    /// The node of the leader's pod, if there is a leader and maint's own pods show it.
+    pub fn leader_node(&self, lease: &Lease, settings: &Settings, now: Timestamp) -> Option<&str> {
+        let Leadership::Held(identity) = lease.leader(settings, now) else { return None };
+        // The identity is the name of the pod, `_` and a random suffix.
+        let (name, _) = identity.rsplit_once('_')?;
+        self.own_pods.good().find(|pod| pod.metadata.name == name)?.node_name.as_deref()
     }
 }
 

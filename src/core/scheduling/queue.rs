@@ -159,9 +159,3 @@ fn waited_for_run(request: &Maintenance) -> bool {
         gate == GateId::Exclusive.as_str() || reason == Reason::KuredLockHeldByMaint.as_str()
     })
 }
-
-/// The node of the replica with this identity, which is the name of its pod, `_` and a random suffix.
-pub fn node_of_replica<'a>(facts: &'a Facts, identity: &str) -> Option<&'a str> {
-    let (name, _) = identity.rsplit_once('_')?;
-    facts.own_pods.good().find(|pod| pod.metadata.name == name)?.node_name.as_deref()
-}

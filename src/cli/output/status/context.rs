@@ -9,7 +9,7 @@ use maint_core::config::Mode;
 use maint_core::facts::Facts;
 use maint_core::health::HealthInput;
 use maint_core::kured::{Gating, LockLocations, find_locks, inspect_lock};
-use maint_core::scheduling::queue::{Queue, node_of_replica};
+use maint_core::scheduling::queue::Queue;
 
 use super::StatusInput;
 use crate::cli::output::lock::LockEntryReport;
@@ -74,7 +74,7 @@ pub(super) fn schedule_line(schedule: Option<&WindowsReport>, kured: Gating) -> 
 /// Returns the position, starting at 1, of each request in the queue, by name.
 pub(super) fn queue_positions<'a>(cluster: &HealthInput<'a>) -> BTreeMap<&'a str, usize> {
     let HealthInput { facts, lease, settings, now, .. } = *cluster;
-    let leader = lease.known().and_then(|lease| node_of_replica(facts, &lease.holder));
+    let leader = lease.known().and_then(|lease| facts.leader_node(lease, settings, now));
     let queued = Queue::new(facts, settings, leader, now).queued();
     queued.into_iter().map(|request| request.metadata.name.as_str()).zip(1..).collect()
 }
