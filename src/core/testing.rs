@@ -71,6 +71,12 @@ pub(crate) fn node(name: &str) -> Value {
     })
 }
 
+/// Removes the labels and the condition that make a [`node`] a server.
+pub(crate) fn make_worker(node: &mut Value) {
+    node["metadata"]["labels"] = json!({"kubernetes.io/hostname": node["metadata"]["name"]});
+    node["status"]["conditions"].as_array_mut().expect("a list").retain(|condition| condition["type"] != "EtcdIsVoter");
+}
+
 /// A kubelet's Lease, renewed this many seconds ago.
 pub(crate) fn node_lease(name: &str, seconds: i64) -> Value {
     json!({

@@ -14,6 +14,7 @@ use crate::facts::{FailureKind, Observation};
 use crate::gates::spec_of;
 use crate::gates::testing::{Case, NODES, World, ago, api_servers, good, node, node_lease, now};
 use crate::matrix::{CellVerdict, Readiness};
+use crate::testing::make_worker;
 
 /// A leader with a fake API that accepts every write. The facts are always as of [`now`], and polls are one second
 /// apart.
@@ -46,7 +47,8 @@ impl Leader {
 
     fn joins(&mut self, name: &str) {
         let mut worker = node(name);
-        (worker["metadata"]["labels"], worker["metadata"]["annotations"]) = (json!({}), json!({}));
+        make_worker(&mut worker);
+        worker["metadata"]["annotations"] = json!({});
         self.world.of(SourceId::Nodes).push(worker);
         self.world.of(SourceId::Leases).push(node_lease(name, 1));
     }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::super::testing::*;
 use super::*;
 use crate::facts::{FailureKind, Observation};
+use crate::testing::make_worker;
 
 /// Mutates the cluster of a row.
 type Mutation = fn(&mut World);
@@ -163,7 +164,7 @@ fn handing_over() {
         ("the pods tolerate that taint", |world| tainted(world, &json!([{"key": "gpu", "operator": "Exists"}])), handover, BLOCK, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
         ("nothing remains", |world| { slice(world)["endpoints"] = json!([dns_endpoint("coredns-a", "worker2")]); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, BLOCK, FEW, "0 ready DNS endpoints not on worker2 behind Service kube-system/kube-dns (minimum 1): \
              coredns-a on worker2"),
-        ("an ignored node takes none", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["metadata"]["labels"] = json!({}); }, |case| { handover(case); case.settings.limits.ignore_nodes = vec!["worker3".to_owned()]; }, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
+        ("an ignored node takes none", |world| { only_one(world); make_worker(world.named(SourceId::Nodes, "worker3")); }, |case| { handover(case); case.settings.limits.ignore_nodes = vec!["worker3".to_owned()]; }, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
              on worker1"),
         ("cordon-only moves no pod: one not on the target", on_target, cordon_only, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
              on worker1, coredns-b on worker2"),

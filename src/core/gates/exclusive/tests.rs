@@ -7,6 +7,7 @@ use crate::api::{Moment, Reason, Status};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, NODES, ago, good, known, node, now};
+use crate::testing::make_worker;
 
 fn case() -> Case {
     let mut case = Case::default();
@@ -32,8 +33,7 @@ fn kured(lock: Option<&str>) -> Value {
 
 fn worker(name: &str) -> Value {
     let mut document = node(name);
-    document["metadata"]["labels"] = json!({"kubernetes.io/hostname": name});
-    document["status"]["conditions"].as_array_mut().expect("a list").retain(|one| one["type"] != "EtcdIsVoter");
+    make_worker(&mut document);
     document
 }
 

@@ -8,6 +8,7 @@ use crate::facts::{FailureKind, Observation};
 use crate::gates::RunContext;
 use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, node_lease, now};
+use crate::testing::make_worker;
 
 /// Sets up three nodes and applies `change` to the one called `name`. The nodes in `workers` are not control-plane
 /// nodes.
@@ -17,7 +18,7 @@ fn mutate_node(case: &mut Case, name: &str, workers: &[&str], change: impl Fn(&m
         .map(|each| {
             let mut document = node(each);
             if workers.contains(&each) {
-                document["metadata"]["labels"] = json!({"kubernetes.io/hostname": each});
+                make_worker(&mut document);
             }
             if each == name {
                 change(&mut document);

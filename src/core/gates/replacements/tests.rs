@@ -18,7 +18,7 @@ use crate::gates::RunContext;
 use crate::gates::follow_up::selections;
 use crate::gates::testing::table::{Row, Table, failed};
 use crate::gates::testing::{Case, NODES, World, controller_manager_lease, dns_endpoint, longhorn_volume};
-use crate::testing::{budget, daemon, daemon_set, pod};
+use crate::testing::{budget, daemon, daemon_set, make_worker, pod};
 
 /// Pod `shop/web-a` on the target, with a Longhorn volume.
 fn world() -> World {
@@ -51,7 +51,7 @@ fn scheduler(world: &mut World, age: i64) -> &mut Value {
 
 fn lone_k3s_server(world: &mut World) {
     for node in world.of(Nodes) {
-        node["metadata"]["labels"] = json!({});
+        make_worker(node);
         node["status"]["nodeInfo"]["kubeletVersion"] = json!("v1.34.1+k3s1");
     }
     world.of(Nodes)[0]["metadata"]["labels"] = json!({"node-role.kubernetes.io/control-plane": "true"});

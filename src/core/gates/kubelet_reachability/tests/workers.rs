@@ -1,6 +1,7 @@
 //! Tests for clusters with workers: tolerated failures and partial sweeps.
 
 use super::*;
+use crate::testing::make_worker;
 
 /// Adds two workers, `a4` and `a5`, to the three servers.
 fn with_workers(case: &mut Case, rows: &[&str]) {
@@ -10,7 +11,7 @@ fn with_workers(case: &mut Case, rows: &[&str]) {
         .map(|name| {
             let mut document = node(name);
             if name.starts_with('a') {
-                document["metadata"]["labels"] = json!({"kubernetes.io/hostname": name});
+                make_worker(&mut document);
             }
             document
         })

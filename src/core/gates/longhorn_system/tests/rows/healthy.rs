@@ -1,6 +1,7 @@
 //! Rows for unusual but valid states.
 
 use super::*;
+use crate::testing::make_worker;
 
 pub(super) const HEALTHY: &[Row] = &[
     ("all healthy", same, start, PASS, PASSED, ALL_READY),
@@ -129,7 +130,7 @@ pub(super) const HEALTHY: &[Row] = &[
         "a node that the settings ignore",
         |w| {
             set_node_condition(w, "worker3", "Ready", "False", "ManagerPodMissing");
-            w.named(SourceId::Nodes, "worker3")["metadata"]["labels"] = json!({});
+            make_worker(w.named(SourceId::Nodes, "worker3"));
         },
         |c| c.settings.limits.ignore_nodes = vec!["worker3".to_owned()],
         PASS,
