@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use kube::api::ListParams;
 use kube::core::{Resource, Status};
-use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -45,9 +44,14 @@ impl Reply {
         Some(Duration::from_secs(reply.retry_after_seconds.unwrap_or_default().try_into().unwrap_or_default()))
     }
 
-    /// The body as a Status, which is empty if the body is something else.
+    /// The body as a Status. A webhook can write it, so a field that does not fit is dropped alone.
     pub(super) fn status(&self) -> Status {
-        self.document.as_deref().and_then(|document| Status::deserialize(document).ok()).unwrap_or_default()
+        let Some(body) = self.document.as_deref() else { return Status::default() };
+        let text = |key: &str| body[key].as_str().unwrap_or_default().to_owned();
+        let mut details = body["details"].as_object().cloned().unwrap_or_default();
+        details.retain(|_, value| !value.is_null());
+        let details = serde_json::from_value(Value::Object(details)).ok();
+        Status { message: text("message"), reason: text("reason"), details, ..Status::default() }
     }
 
     /// The error of a response that is not a 2xx.

@@ -68,9 +68,7 @@ impl<C: Calls> KubeFenced<C> {
                 Err(error) => Some(EvictionResponse::Transient { message: format!("not evicted: {error}") }),
             },
             Err(WriteError::NotFound(_)) => Some(EvictionResponse::Gone),
-            Err(WriteError::Unauthorized(message) | WriteError::Forbidden(message)) => {
-                Some(EvictionResponse::Forbidden { message })
-            }
+            Err(WriteError::Forbidden(message)) => Some(EvictionResponse::Forbidden { message }),
             Err(error) => Some(EvictionResponse::Transient { message: format!("not evicted: {error}") }),
         }
     }

@@ -24,8 +24,7 @@ fn plain(code: u16, retry_after_seconds: Option<i64>, text: &str) -> Reply {
 fn budget(cause: &str, retry: Option<i64>) -> Reply {
     let no = "Cannot evict pod as it would violate the pod's disruption budget.";
     let causes = json!([{"reason": "DisruptionBudget", "message": cause}]);
-    let mut reply =
-        status(429, "TooManyRequests", no, json!({"causes": causes, "retryAfterSeconds": retry.unwrap_or(0)}));
+    let mut reply = status(429, "TooManyRequests", no, json!({"causes": causes, "retryAfterSeconds": retry}));
     reply.retry_after_seconds = retry;
     reply
 }
@@ -87,7 +86,9 @@ fn classifies_other_responses_by_cause() {
     let policy = "pods \"a\" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: no";
     let ends = json!({"causes": [{"reason": "NamespaceTerminating", "field": "metadata.namespace"}]});
     let two = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
+    let own_status = Some(Arc::new(json!({"status": "Denied", "message": denied, "details": {"causes": 1}})));
     let rows = [
+        ("a webhook's own status", Reply { document: own_status, ..plain(400, None, "") }, "webhook-denied"),
         ("201", accepted(201), "accepted"),
         ("200", accepted(200), "accepted"),
         ("201 without a body", plain(201, None, ""), "accepted"),
