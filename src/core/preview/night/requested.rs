@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::{Entry, Obstacle, night};
 use crate::api::record::MaintenanceSpec;
-use crate::api::{Action, Extent, Phase, Reason, Trigger};
+use crate::api::{Action, Phase, Reason, Remediation, SelfResolving, Trigger, after};
 use crate::facts::Maintenance;
 use crate::preview::start::start_time;
 use crate::preview::{Input, StartTime};
@@ -24,7 +24,7 @@ pub struct NewRequest<'a> {
     pub begins: &'a mut StartTime,
 }
 
-/// Adds to the message of each start time how the queue delays it.
+/// Adds to the message of each start time how the queue delays it. The requests are in the order of their creation.
 pub fn add_queue_delays(input: &Input<'_>, requests: Vec<NewRequest<'_>>) {
     let input = Input { at: requests.iter().filter_map(|request| request.begins.at).min(), ..*input };
     let entry = |node: &str, scope: &str, uses_kured, earliest| Entry {
@@ -35,9 +35,9 @@ pub fn add_queue_delays(input: &Input<'_>, requests: Vec<NewRequest<'_>>) {
         ..Entry::default()
     };
     let (mut entries, mut starts) = (Vec::new(), BTreeMap::new());
-    for NewRequest { spec, created, begins } in requests {
-        let node = spec.node_name.as_str();
-        let request = Request { node, name: node, created: created.or(Some(input.now)), is_manual: false };
+    for (NewRequest { spec, created, begins }, position) in requests.into_iter().zip(0..) {
+        let (node, created) = (spec.node_name.as_str(), created.or(Some(after(input.now, position))));
+        let request = Request { node, name: node, created, is_manual: false };
         entries.push((request, entry(node, &spec.scope, spec.action == Action::Kured, begins.at)));
         starts.insert(node, begins);
     }
@@ -67,9 +67,9 @@ pub fn add_queue_delays(input: &Input<'_>, requests: Vec<NewRequest<'_>>) {
     }
 }
 
-/// Whether a Maintenance is expected to take its turn. A block that applies to every node does not change the order.
+/// Whether a Maintenance is expected to start. The reconciler skips one that stays blocked.
 fn competes(other: &Maintenance) -> bool {
     let mut blockers = other.blockers.iter().filter_map(|reason| reason.parse::<Reason>().ok());
-    let is_blocked = blockers.any(|reason| reason.extent() == Extent::Target);
+    let is_blocked = blockers.any(|reason| Remediation::of(reason).heals != SelfResolving::Yes);
     other.phase == Phase::Pending && other.trigger == Trigger::Unattended && !is_blocked
 }

@@ -193,6 +193,8 @@ fn a_new_request_starts_behind_the_queue() {
         ("max_nodes_per_window = 2", "OutsideWindow", "; the turn of a2 is expected at Mon 2026-11-30 01:10"),
         ("", "OutsideWindow", "; a2 is not expected in that window: at most 1 node per window"),
         ("", "NodeOnHold", ""),
+        ("", "PodCreationRejected", ""),
+        ("", "ApprovalRequired", ""),
     ];
     for (config, blocker, expected) in rows {
         let mut world = world();
