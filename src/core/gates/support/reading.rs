@@ -12,10 +12,12 @@ pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &
     read_built_in(draft, source, listed).map(|listing| listing.items)
 }
 
-/// Adds an unknown if a request for the list failed. For lists that only refine a check, and that a dump may lack.
+/// Adds an unknown if a request for the list failed or an object in it is malformed. For lists that only refine a
+/// check, and that a dump may lack.
 pub(crate) fn require_readable<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) {
     use FailureKind::{Forbidden, Server, Timeout, Transport};
-    if matches!(listed, Observation::Failed { kind: Forbidden | Server | Timeout | Transport, .. }) {
+    let has_malformed = listed.known().is_some_and(|items| items.len() > listed.good().count());
+    if has_malformed || matches!(listed, Observation::Failed { kind: Forbidden | Server | Timeout | Transport, .. }) {
         read_built_in(draft, source, listed);
     }
 }
