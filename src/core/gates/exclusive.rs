@@ -27,7 +27,7 @@ use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::fleet::Fleet;
-use crate::kured::hold::{belongs_to_run, owner_of};
+use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
 use crate::mutant;
@@ -293,6 +293,10 @@ fn check_lock(
             let message = format!("kured's lock on {object} is held manually (nodeID `{MANUAL}`){age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
             draft.set_self_resolving(SelfResolving::No, None);
+        } else if is_maint_entry(entry) {
+            // kured drops the owner whenever it rewrites a multi-owner lock.
+            let message = format!("a maint run holds kured's lock on {object} ({holder}){age}");
+            draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
         } else if node_exists(input, holder) {
             let message = format!("node {holder} holds kured's lock on {object}{age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
