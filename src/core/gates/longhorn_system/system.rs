@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::super::support::longhorn_settings::LonghornSettings;
+use super::super::support::longhorn_settings::{LonghornSettings, Setting};
 use super::super::support::reading::require_readable;
 use super::super::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
 use super::super::{Draft, GateInput, Read};
@@ -158,6 +158,13 @@ impl<'a> System<'a> {
                     optional(draft, source, images, "the tags of backing images").unwrap_or_default();
             }
             system.other_images = other_images(draft, input);
+            // Without the default image, no other one is recognized.
+            if let Setting::Unreadable(why) = system.settings.get("default-engine-image", "v1")
+                && !draft.is_blocking()
+            {
+                let evidence = Evidence::new("Setting default-engine-image", "value", "malformed", "an image");
+                draft.unknown(Reason::ObservationMalformed, why, evidence);
+            }
         }
         if input.moment == Moment::Start && input.strategy == Strategy::Drain {
             let pods = or_empty(required(draft, SourceId::TargetPods, &facts.target_pods, "the node is drained")).items;
