@@ -132,7 +132,7 @@ fn pins(node_selector: &Labels, terms: &[Fields<'_>]) -> Result<Vec<String>, Mal
 
 fn named(term: &Fields<'_>, list: &str, key: &str) -> Result<Option<Vec<String>>, Malformed> {
     for entry in term.objects(list)? {
-        if entry.optional_str("key")? == Some(key) && entry.optional_str("operator")? == Some("In") {
+        if (entry.optional_str("key")?, entry.optional_str("operator")?) == (Some(key), Some("In")) {
             return entry.strings("values").map(Some);
         }
     }
